@@ -39,7 +39,7 @@ def test_replay(benchmark, trace, policy):
     benchmark.pedantic(paging.simulate, (refs, frames, policy), rounds=5)
 
 
-@pytest.mark.filterwarnings("ignore:initial= has no")
+@pytest.mark.filterwarnings("ignore:assumed frames")
 @pytest.mark.parametrize("policy", paging.POLICIES)
 def test_replay_from_full_frames(benchmark, trace, policy):
     """Like ``test_replay``, with a page in every frame at the start. It should take at most 1.2 times as long."""

@@ -8,7 +8,7 @@ import time
 import uuid
 from bisect import insort
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, Executor, Future, InvalidStateError, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, Self
 from .._support import _hash_seed
 from .._support._process import cores
 from ..errors import ParameterError, WarningScope, warn
+from ..errors._warn import KeptWarnings, Notice, stop_if_warned
 from . import _executors
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import Declined, WorkerDied, Workers, this_worker
@@ -89,10 +90,11 @@ class Work:
 
 
 class Done(NamedTuple):
-    """The seeds of consecutive runs, and their result."""
+    """The seeds of consecutive runs, their result, and the warnings that their worker has kept."""
 
     runs: range
     result: Any
+    warnings: Sequence[Notice] = ()
 
 
 class OtherHashSeed(Exception):
@@ -108,16 +110,17 @@ class _Task:
         self.hash_key = _hash_seed.key()
 
 
-def run_batch(task: _Task) -> tuple[int, Any, float]:
-    """Execute a batch. Return the number of runs made, their result, and their duration in seconds."""
-    is_pickled = isinstance(task.shared, bytes)
-    shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
-    shared = this_worker.inherited if shared is ... else shared
-    began, uses = time.perf_counter(), _hash_seed.uses()
-    count, result = task.execute(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
+def run_batch(task: _Task) -> tuple[int, Any, float, list[Notice]]:
+    """Execute a batch. Return the number of runs made, their result, their duration in seconds, and their warnings."""
+    with KeptWarnings() as kept:
+        is_pickled = isinstance(task.shared, bytes)
+        shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
+        shared = this_worker.inherited if shared is ... else shared
+        began, uses = time.perf_counter(), _hash_seed.uses()
+        count, result = task.execute(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
     if _hash_seed.uses() != uses and _hash_seed.key() != task.hash_key:
         raise OtherHashSeed
-    return count, result, time.perf_counter() - began
+    return count, result, time.perf_counter() - began, list(dict.fromkeys(kept.notices))
 
 
 class Batches(WarningScope):
@@ -220,11 +223,12 @@ class Batches(WarningScope):
         elif self._counted_at - self._staffed_at > NO_WORKERS_SECONDS:
             warn(
                 RuntimeWarning,
+                "no worker",
                 f"the executor has had no worker for {NO_WORKERS_SECONDS:g} s, and the runs wait until one joins. Add "
                 "workers, or interrupt the wait",
                 once=(self, "no worker"),
-                is_urgent=True,
             )
+            stop_if_warned()
 
     def _capacity(self) -> int:
         has_queue = not self._is_forked and not isinstance(self._executor, _executors.SeparatePools)
@@ -273,7 +277,7 @@ class Batches(WarningScope):
         """Return the result of a completed batch, and queue those of its runs that must be submitted again."""
         runs, executor, sent = self._in_flight[future]
         try:
-            count, result, seconds = future.result()
+            count, result, seconds, notices = future.result()
         except Declined as error:
             return self._done(runs, error)
         except NotLoaded as error:
@@ -304,7 +308,7 @@ class Batches(WarningScope):
         self._put_back(runs[count:])
         fitting = int(count * self._pace.seconds / max(seconds, 1e-6))
         self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH)) if self._work.is_batched else 1
-        return self._done(runs[:count], result)
+        return self._done(runs[:count], result)._replace(warnings=notices)
 
     def _stay_in_process(self) -> None:
         """Continue in this process, since runs of hosts with another hash seed may not repeat here."""
@@ -313,7 +317,7 @@ class Batches(WarningScope):
                 "the executor is not used: runs of dl.Hosts depend on the hash seed, and its workers have another one "
                 "than this process. Start both with the same PYTHONHASHSEED"
             )
-            warn(RuntimeWarning, text)
+            warn(RuntimeWarning, "unused executor", text)
         self._sent = self._shared
         self._start(ThreadPoolExecutor(1))
 

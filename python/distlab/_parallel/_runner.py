@@ -15,6 +15,7 @@ from .. import units
 from .._support._platform import cannot_run
 from .._support._room import collected
 from ..errors import ParameterError, ParameterTypeError
+from ..errors._warn import issue
 from ._batches import LOCAL, Batches, Done, Work
 from ._progress import progress_bar
 
@@ -93,6 +94,7 @@ class Runner:
                 while done := self.early.pop(self.remaining.start, None):
                     self.remaining = self.remaining[len(done.runs) :]
                     self._advance(len(done.runs))
+                    issue(*done.warnings)
                     yield done
                     if self.remaining and time.monotonic() > self.deadline:
                         self.stopped, self.remaining = "time_limit", range(0)
@@ -109,6 +111,7 @@ class Runner:
             try:
                 for completed in batches:
                     deliver(completed)
+                    issue(*(notice for done in completed for notice in done.warnings))
                     self._advance(sum(len(done.runs) for done in completed))
             except BaseException:
                 if isinstance(batches, Batches):

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 from .. import units
 from .._compat._saved import Savable
 from ..errors import AssumptionWarning, WarningScope, warn
-from ..errors._warn import QUIET, is_new
+from ..errors._warn import QUIET, OneCall
 
 _Value = TypeVar("_Value")
 
@@ -103,13 +103,16 @@ class RunResult(Savable):
         return super()._made_of({**parts, "_scope": WarningScope()} if parts.get("_scope") else parts)
 
 
-def reported(value: _Value, caveats: Iterable[Caveat], scope: WarningScope | None = None, figure: str = "") -> _Value:
-    """Return a figure to its reader, and warn about each kind of caveat that is new in the scope."""
-    if QUIET.get() or collect(value, caveats, figure):
+def reported(
+    value: _Value, caveats: Iterable[Caveat], scope: WarningScope | None = None, figure: str = "", *, part: str = ""
+) -> _Value:
+    """Return a figure to its reader, and warn about each kind of caveat that is new in the scope, or for its part."""
+    if QUIET.get() or collect(value, caveats, figure) or not caveats:
         return value
-    for caveat in caveats:
-        if scope is None or is_new(scope, caveat.kind):
-            warn(AssumptionWarning, str(caveat))
+    with OneCall():
+        for caveat in caveats:
+            once = None if scope is None else (scope, f"{caveat.kind} of {part}" if part else caveat.kind)
+            warn(AssumptionWarning, caveat.kind.capitalize(), f"{caveat.text}.", once=once)
     return value
 
 

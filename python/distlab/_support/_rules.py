@@ -23,7 +23,7 @@ from typing import Any, NamedTuple, TypeVar
 from .. import units
 from .._core import nanoseconds
 from ..errors import NoEffectWarning, ParameterError, warn
-from ..errors._warn import at_full_speed
+from ..errors._warn import one_call
 
 _Target = TypeVar("_Target", bound=Callable[..., Any])
 
@@ -118,7 +118,7 @@ class Rules:
             self.check(given, *used)  # only now, since the function has validated the arguments
             return result
 
-        return at_full_speed(call)
+        return one_call(call)
 
     def refuse(self, given: Any, used: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
         """Raise an error if a rule refuses one of the ``used`` options."""
@@ -131,10 +131,10 @@ class Rules:
 
     def check(self, given: Any, *used: str, of: str = "", once: tuple[Any, str] | None = None) -> None:
         """Warn of those ``used`` options that have no effect. ``of`` names their owner, and ``once`` is a scope."""
-        warn(NoEffectWarning, *self.reasons(given, *used, of=of), once=once)
+        warn(NoEffectWarning, "idle option", *self.reasons(given, *used, of=of), once=once)
 
     def reasons(self, given: Any, *used: str, of: str = "") -> list[str]:
-        """Return the lines of that warning, as a worker does that cannot issue it."""
+        """Return the texts of those warnings, for a caller that issues them later."""
         idle = [(name, rule) for name in used if (rule := self._broken(name, given, is_error=False))]
         return [f"{name}={of} has no effect {rule.when}{rule.advice and '. '}{rule.advice}" for name, rule in idle]
 

@@ -90,7 +90,7 @@ class Scanner:
 
     def doubt(self, reading: str, at: int) -> None:
         """Warn that the text at an offset has another plausible reading."""
-        warn(AssumptionWarning, f"{self._parameter}: {self._located(reading, at)}")
+        warn(AssumptionWarning, "ambiguous question", f"{self._parameter}: {self._located(reading, at)}")
 
     def _located(self, message: str, at: int) -> str:
         line, column = self.text.count("\n", 0, at) + 1, at - self.text.rfind("\n", 0, at)

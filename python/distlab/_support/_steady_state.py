@@ -58,7 +58,7 @@ class Interval(NamedTuple):
     def reported(self) -> tuple[float, float]:
         """Return the two ends for a user, with a warning if there is a doubt."""
         if math.isnan(self.low):
-            warn(VacuousWarning, f"the interval is nan: {self.doubt}")
+            warn(VacuousWarning, "no interval", f"the interval is nan: {self.doubt}")
         elif self.doubt:
             reported(None, [Caveat("doubtful interval", ("interval",), self.doubt)])
         return self.low, self.high

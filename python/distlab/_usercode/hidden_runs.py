@@ -1,7 +1,7 @@
 """Tells a test runner which runs belong to a search, so that it shows the output and breakpoints of only one run.
 
-Without a runner, nothing here has an effect. The pytest plugin always loads this module, so it imports only the
-standard library.
+Without a runner, nothing here has an effect. The pytest plugin always loads this module, so it imports neither
+numpy nor the core.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ import threading
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from enum import Enum, auto
-from itertools import takewhile
-from traceback import walk_stack
 from typing import Any
+
+from ..errors._warn import is_in_call
 
 __all__ = ["RunLog", "Skip", "current_log", "hidden_runs", "logging_runs", "shown_run"]
 
@@ -87,10 +87,7 @@ class _Breakpoint:
     @property
     def __call__(self) -> Any:  # a method would put its frame between the hook and its caller, and pdb would stop there
         skip = self._log.skip
-        modules = (str(frame.f_globals.get("__name__")) for frame, _ in walk_stack(sys._getframe(1)))
-        callers = takewhile(lambda name: not name.startswith("_pytest."), modules)
-        is_in_run = any(name.startswith("distlab.") and ".assignments." not in name for name in callers)
-        if skip is Skip.NONE or not (is_in_run or skip is Skip.RERUN):
+        if skip is Skip.NONE or not (is_in_call() or skip in (Skip.SEARCH, Skip.RERUN)):
             return self._hook
         self._log.skipped.add(skip)
         return lambda *_arguments, **_options: None

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from .._support import _hash_seed
 from ..errors import is_new, warn
+from ..errors._warn import OneCall, Place
 from . import shared_lists
 from .shared_lists import parsed
 from .walker import functions_of, nested_code
@@ -52,24 +53,22 @@ class Location(NamedTuple):
     line: int
     function: str
     expression: str
+    module: str
 
 
 def look_at(owner: type) -> None:
     """Warn about order-dependent uses of sets and about mutated class attributes in a class, once per class."""
-    for text, place in (*shared_lists.findings(owner), *_findings(owner)):
-        warn(RuntimeWarning, text, at=place)
-
-
-def _findings(owner: type) -> Iterator[tuple[str, tuple[str, int]]]:
-    if not is_new(owner, "sets") or _hash_seed.fixed() is not None:
-        return
-    for place in places(owner):
-        yield (
-            f"{place.function} iterates over {place.expression}, a set that it has just created. Strings in a set "
-            "have a different order in each process, so the same seed may give a different run. Iterate over "
-            "sorted(...) of it, with no key or one that has no ties, or start Python with PYTHONHASHSEED=0",
-            (place.file, place.line),
-        )
+    with OneCall():
+        shared_lists.look_at(owner)
+        for place in places(owner) if is_new(owner, "sets") and _hash_seed.fixed() is None else ():
+            warn(
+                RuntimeWarning,
+                "set order",
+                f"{place.function} iterates over {place.expression}, a set that it has just created. Strings in a set "
+                "have a different order in each process, so the same seed may give a different run. Iterate over "
+                "sorted(...) of it, with no key or one that has no ties, or start Python with PYTHONHASHSEED=0",
+                at=Place(place.file, place.line, place.module),
+            )
 
 
 def places(owner: type) -> list[Location]:
@@ -116,7 +115,7 @@ class _Method(ast.NodeVisitor):
     """Scans one method in source order for order-dependent uses of sets."""
 
     def __init__(self, function: FunctionType, owner: type) -> None:
-        self.file = function.__code__.co_filename
+        self.file, self.module = function.__code__.co_filename, function.__module__
         self.name = f"{owner.__name__}.{function.__name__}"
         self.places: list[Location] = []
         self.plain_sets: dict[str, None] = {}
@@ -165,7 +164,7 @@ class _Method(ast.NodeVisitor):
             return
         line = getattr(it, "lineno", 1)
         text = ast.unparse(it)
-        place = Location(self.file, line, self.name, text if len(text) <= 60 else f"{text[:57]}...")
+        place = Location(self.file, line, self.name, text if len(text) <= 60 else f"{text[:57]}...", self.module)
         if self.is_plain_set(it):
             self.places.append(place)
         elif isinstance(it, ast.Attribute):

@@ -12,11 +12,12 @@ import linecache
 from collections.abc import Iterator
 from types import FunctionType
 
-from ..errors import is_new
+from ..errors import is_new, warn
+from ..errors._warn import Place
 from .syntax import function_at
 from .walker import functions_of, names_in
 
-__all__ = ["changes", "findings", "may_name", "parsed"]
+__all__ = ["changes", "look_at", "may_name", "parsed"]
 
 _MUTATING_METHODS = {
     *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove"),
@@ -24,15 +25,17 @@ _MUTATING_METHODS = {
 }
 
 
-def findings(owner: type) -> Iterator[tuple[str, tuple[str, int]]]:
-    """Yield a warning with its file and line for each class attribute that a method mutates, once per class."""
+def look_at(owner: type) -> None:
+    """Warn about each class attribute that a method mutates, once per class."""
     if getattr(owner, "_copies_lists", False) or not is_new(owner, "shared lists"):
         return
     for name, (function, line) in changes(owner).items():
-        yield (
+        warn(
+            RuntimeWarning,
+            "shared attribute",
             f"{owner.__name__}.{function.__name__} changes self.{name}, which belongs to the class: all of its objects "
             f"share it, and it is not part of their state. Set self.{name} in __init__",
-            (function.__code__.co_filename, line),
+            at=Place.within(function, line),
         )
 
 

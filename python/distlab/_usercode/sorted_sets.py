@@ -42,6 +42,7 @@ def _by_own_ordering(items: list[Any]) -> list[Any]:
         kinds = " and ".join(sorted({type(it).__qualname__ for it in items}))
         warn(
             RuntimeWarning,
+            "set order",
             f"a set of {kinds} objects is iterated over in the order of their addresses or hashes, which differs "
             "between processes, and so may the run: keep them in a list or a dict, or make them frozen dataclasses",
         )

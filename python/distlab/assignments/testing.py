@@ -65,7 +65,7 @@ def require(cluster: Cluster, predicate: Callable[..., object], *arguments: Any)
     """
     with _replayed_by(cluster, "assert {}(cluster" + ", {}" * len(arguments) + ")", predicate, *arguments):
         if not predicate(cluster, *arguments):
-            raise AssertionError(f"{predicate.__name__} does not hold at {cluster.now:g} s")
+            raise AssertionError(f"{predicate.__name__} does not hold at {cluster._now:g} s")
 
 
 def model_check(cluster: Cluster, **options: Any) -> Exploration:

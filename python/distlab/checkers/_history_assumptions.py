@@ -139,7 +139,7 @@ def parse_columns(text: str, initial: Any) -> _core.History:
         doubts.append("the order of the operations depends on the width of a tab, which is taken to be 8. Use spaces")
     if layout.may_have_cells and _order(layout) != _order(Layout(text, has_cells=True)):
         doubts.append("each '|' is taken to end a bar. For the cells of a table, begin each row with a name")
-    warn(UserWarning, *doubts)
+    warn(UserWarning, "ambiguous drawing", *doubts)
     return native
 
 
@@ -341,7 +341,7 @@ def warn_of_assumptions(history: History, texts: Mapping[str, Sequence[str]]) ->
     for text in dict.fromkeys(text for found in texts.values() for text in found):
         models = ", ".join(model for model, found in texts.items() if text in found)
         message = f"the verdict on {models} rests on an assumption: {text}"
-        warn(AssumptionWarning, message, once=(history, message))
+        warn(AssumptionWarning, "assumed meaning", message, once=(history, message))
 
 
 class _Default(str):
@@ -361,4 +361,4 @@ def warn_if_not_promised(verdict: Verdict) -> None:
     """Warn if the default check has failed on a system that never promised its model."""
     facts = verdict.history._facts
     if verdict.ok is False and facts.advice and verdict.model != facts.promise:
-        warn(AssumptionWarning, f'check() without a model checks "{verdict.model}". {facts.advice}')
+        warn(AssumptionWarning, "default model", f'check() without a model checks "{verdict.model}". {facts.advice}')

@@ -51,14 +51,14 @@ NO_PROCESS = "the process is missing, and all such operations are taken to be of
 def warn_of_rows(rows: Sequence[int], problem: str) -> None:
     """Warn of a problem that some rows have, with the first of them and their number."""
     if rows:
-        warn(UserWarning, f"row {rows[0]}: {problem} ({len(rows)} in all)")
+        warn(UserWarning, "ignored value", f"row {rows[0]}: {problem} ({len(rows)} in all)")
 
 
 def warn_of_columns(unused: Iterable[str], known: Iterable[str]) -> None:
     """Warn of the columns that a reader ignores."""
     if names := sorted(unused):
         subject = f"column {names[0]} is" if len(names) == 1 else f"{len(names)} columns {', '.join(names)} are"
-        warn(UserWarning, f"the {subject} ignored: a history has the columns {', '.join(known)}")
+        warn(UserWarning, "ignored column", f"the {subject} ignored: a history has the columns {', '.join(known)}")
 
 
 def array(column: Any) -> Any:
@@ -301,7 +301,11 @@ def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
         columns[name], columns[f"{name}_ns"] = shown, whole
     if rounded:
         text = "times this large were rounded, because they were given as floats: operations within a few hundred "
-        warn(UserWarning, text + "units of each other may be in the wrong order; pass them as Int64 or as objects")
+        warn(
+            UserWarning,
+            "rounded times",
+            text + "units of each other may be in the wrong order; pass them as Int64 or as objects",
+        )
     return columns
 
 
@@ -325,7 +329,7 @@ def order(columns: Mapping[str, Any], completed: Any) -> dict[str, NDArray[np.in
     known = np.concatenate([positions[0], positions[1][has_response]])
     if np.isnan(known).any() or (known < 0).any() or len(np.unique(known)) < len(known):
         text = f"{ORDER[0]} and {ORDER[1]} do not define a total order, as after concatenating two histories"
-        warn(UserWarning, text + ": the times are used instead")
+        warn(UserWarning, "conflicting order", text + ": the times are used instead")
         return {}
     return {name: it.astype(np.int64) for name, it in zip(ORDER, positions, strict=True)}
 

@@ -186,7 +186,7 @@ class Causality(Savable):
 
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
         if trace.level is None and trace.gap:  # a trace of unknown origin
-            warn(AssumptionWarning, f"events of different nodes appear concurrent: {trace.gap}")
+            warn(AssumptionWarning, "incomplete trace", f"events of different nodes appear concurrent: {trace.gap}")
         self._build(trace._checked("the messages that order events", "full"), memory_bytes)
 
     @classmethod
@@ -373,7 +373,7 @@ class Causality(Savable):
         vacuous = None
         if problem is None and not (self.send >= 0).any():
             vacuous = "the trace has no delivered message that could cross a cut"
-            warn(VacuousWarning, f"the check of the cut is vacuous: {vacuous}")
+            warn(VacuousWarning, "nothing checked", f"the check of the cut is vacuous: {vacuous}")
         return Cut(problem is None, messages, skipped, transit, problem, vacuous)
 
     def describe(self, event: int) -> str:

@@ -92,7 +92,7 @@ class Diagram(Explained, Savable):
         doubts = [f"{process} has no event: a process's events go on the line of its name" for process in idle[:1]]
         if len(self.processes) > 1 and not self.messages:
             doubts.insert(0, "the diagram has no message: write 'a -> d', or send(m) and recv(m)")
-        warn(RuntimeWarning, *doubts)
+        warn(RuntimeWarning, "incomplete diagram", *doubts)
         self._lanes = {event: lane for lane, events in enumerate(self.processes.values()) for event in events}
         causes = direct_causes(self.processes, self.messages)
         self._depths = dict.fromkeys(causes, 0)

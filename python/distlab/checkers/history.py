@@ -314,7 +314,7 @@ class History(Savable, WarningScope):
             else:
                 history._headings, doubts = assumptions.checked_headings(cleaned, history, times)
                 history._untimed = None if times else assumptions.untimed_text(cleaned, history)
-            warn(AssumptionWarning, *notation.doubts(cleaned, initial), *doubts)
+            warn(AssumptionWarning, "ambiguous notation", *notation.doubts(cleaned, initial), *doubts)
             return history._keep_initial_mapping(initial)
         return cls._of_schedule(text)
 
@@ -546,7 +546,7 @@ class History(Savable, WarningScope):
 
     @classmethod
     def _of_log(cls, native: _core.History, doubts: Iterable[str], initial: Any) -> History:
-        warn(UserWarning, *doubts)
+        warn(UserWarning, "incomplete log", *doubts)
         return cls._wrap(native)._keep_initial_mapping(initial)
 
     @classmethod
@@ -884,6 +884,7 @@ class History(Savable, WarningScope):
         if self._untimed is not None or self._schedule:
             warn(
                 AssumptionWarning,
+                "no times",
                 "this history has no times, so its latencies mean nothing; intervals() draws its operations",
             )
         return _deferred.plot.latency_series(self, ax, **options)

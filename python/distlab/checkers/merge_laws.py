@@ -159,7 +159,7 @@ def check_merge(
                 example = "; ".join(f"{name} = {view(it)!r}" for name, it in terms.items())
                 broken[law] = min(broken.get(law, example), example, key=len)
     if vacuous := (None if has_changed or broken else "no update changed the state, so no law was tested"):
-        warn(VacuousWarning, vacuous)
+        warn(VacuousWarning, "nothing checked", vacuous)
     return MergeLaws({law: broken[law] for law in LAWS if law in broken}, runs * steps, vacuous)
 
 

@@ -597,7 +597,11 @@ class Trace(Savable):
             raise ParameterError("trace", self.level, allowed, f"{what} are read from the trace, which {text}")
         if text := next((text for gap, text in found if gap not in accept), None):
             with quietly(False):  # or an invariant could hold on a partial trace in silence
-                warn(AssumptionWarning, f"{what} may be incomplete: they are read from the trace, which {text}")
+                warn(
+                    AssumptionWarning,
+                    "incomplete trace",
+                    f"{what} may be incomplete: they are read from the trace, which {text}",
+                )
         return self
 
     def _checked_for(self, kind: str | None, label: str | None = None) -> Self:

@@ -611,7 +611,9 @@ def _mark_if_vacuous(verdict: Verdict, checked: History, *, own_spec: bool = Fal
     if reason is None:
         return verdict
     advice = verdict.history._facts.advice if verdict.model == "linearizable" else ""
-    warn(VacuousWarning, f"the check of {verdict.model} is vacuous: {reason}{advice and '. '}{advice}")
+    warn(
+        VacuousWarning, "nothing checked", f"the check of {verdict.model} is vacuous: {reason}{advice and '. '}{advice}"
+    )
     marked = replace(verdict, vacuous=reason)
     marked._options.update(verdict._options)
     return marked
@@ -893,5 +895,5 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
     assumptions.warn_of_assumptions(given if isinstance(given, History) else history, texts)
     found = Classification(verdicts, implies)
     if found.vacuous:
-        warn(VacuousWarning, f"the classification is vacuous: {found.vacuous}")
+        warn(VacuousWarning, "nothing checked", f"the classification is vacuous: {found.vacuous}")
     return found

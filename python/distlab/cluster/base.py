@@ -18,6 +18,7 @@ from .._support._room import fits
 from ..checkers.records import table
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, SerializationError
 from ..errors._tla import advises_on_tla
+from ..errors._warn import OneCall
 from ..errors.guesses import explains_options, suggests_options
 from ..errors.vacuous import quietly
 from ..units import Duration
@@ -364,8 +365,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
             with self._annotating_violations():
                 self._world.apply(resolved)
         # Outside the record, which would drop the call if a filter turned the warning into an error.
-        self._note_faults([(self.now, fault)])
-        self._check_plan([(self.now, fault)])
+        self._note_faults([(self._now, fault)])
+        self._check_plan([(self._now, fault)])
         self._check_roles()
         return self
 
@@ -829,7 +830,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
     @contextmanager
     def _annotating_violations(self) -> Iterator[None]:
         try:
-            yield
+            with OneCall():  # a warning must not stop a handler
+                yield
         except InvariantViolation as violation:
             if violation.trace is None:
                 violation.trace = self.trace
@@ -853,7 +855,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
     def __repr__(self) -> str:
         count = len(self.nodes)
         nodes = f"{count} node{'s' if count != 1 else ''}"
-        return f"<{type(self).__name__} of {nodes} at {units.number_text(self.now)} s, seed {self.seed}>"
+        return f"<{type(self).__name__} of {nodes} at {units.number_text(self._now)} s, seed {self.seed}>"
 
     def _repr_html_(self) -> str:
         rows = [(name, "up" if self.up(name) else "down", self.status(name)) for name in self.nodes]

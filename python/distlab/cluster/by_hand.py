@@ -141,7 +141,11 @@ class ByHand(Wiring, Monitored):
             try:
                 self._check_service(0, None, label)
             except ParameterError:
-                warn(NoEffectWarning, f"label={label!r} matches no message in flight. Did you mean {close[0]!r}?")
+                warn(
+                    NoEffectWarning,
+                    "unknown label",
+                    f"label={label!r} matches no message in flight. Did you mean {close[0]!r}?",
+                )
 
     @journaled
     def fire(self, node: str, timer: Any) -> Self:

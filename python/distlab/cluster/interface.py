@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, cast
 
+from .. import units
 from ..checkers._trace_gaps import Gap
 from ..errors import InvariantViolation, UnknownNode
 from .nodes.inspection import takes_calls
@@ -74,6 +75,11 @@ class ReaderInterface:
     _selected: Selection = False  # the argument of the last call of watch()
     _is_watched: bool = False  # whether the last call of watch() chose any invariants
     _part_name: str = ""  # the name of a part in its system; empty for a whole cluster
+
+    @property
+    def _now(self) -> float:
+        """The simulated time in seconds. Unlike ``now``, which is the user's figure, it never reports a caveat."""
+        return units.seconds(self._world.now)
 
     # -- nodes and data -------------------------------------------------------------------------------
 

@@ -313,7 +313,7 @@ class Monitored(ClusterInterface):
         if missing := [name for name in names if name not in known]:
             self._saved_memories = (self._world.events, memories)
             text = f"the invariants {', '.join(missing)} are functions, which are not saved: pass them to watch() again"
-            warn(RuntimeWarning, text)
+            warn(RuntimeWarning, "unsaved invariants", text)
 
 
 def describe_states(cluster: ClusterInterface) -> str:

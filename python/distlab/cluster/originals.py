@@ -38,7 +38,7 @@ class _Shared:
         self.is_settled = True
         if (cluster := self.cluster()) is not None and isinstance(cluster._world, _UnusedWorld):
             cluster._world = cluster._world._inner
-        warn(NoEffectWarning, reason)
+        warn(NoEffectWarning, "copied cluster", reason)
 
 
 class Original(NamedTuple):

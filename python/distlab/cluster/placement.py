@@ -121,6 +121,7 @@ class NodeRegions:
         if not any(name in (self.node_regions or ()) for name in senders):
             warn(
                 NoEffectWarning,
+                "unused place",
                 f"places: {unasked[0]!r} has had no effect: no client of that name has sent a request, and "
                 f"{senders[0]!r} is in the region of '*'. Name each client in full, as in workload([{unasked[0]!r}])",
             )
@@ -172,4 +173,4 @@ def _out_of_order(sites: Mapping[str, int], node: str) -> ParameterError:
 def warn_of_place(name: str, *, is_role: bool = False) -> None:
     """Warn of a name in ``places`` that belongs to no node."""
     cause = ", since it is a role. Name a node or a part" if is_role else " unless you add a server with that name"
-    warn(NoEffectWarning, f"places: {name!r} has no effect{cause}")
+    warn(NoEffectWarning, "unused place", f"places: {name!r} has no effect{cause}")

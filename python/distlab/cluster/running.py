@@ -6,7 +6,6 @@ import inspect
 import io
 import math
 import os
-import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -91,15 +90,13 @@ class EndlessRunWatch:
         else:
             return
         self._due = math.inf
-        try:
-            warn(
-                AssumptionWarning,
-                f"run() has reached {units.seconds(now_ns):,.0f} s of simulated time, and may never end. {reason}. "
-                'Interrupt it, and give a time, as in run(until="10s")',
-                is_urgent=True,
-            )
-        except AssumptionWarning as warning:  # a filter must not make a run fail because the machine is slow
-            warnings.showwarning(warning, AssumptionWarning, "distlab", 0)
+        warn(
+            AssumptionWarning,
+            "endless run",
+            f"run() has reached {units.seconds(now_ns):,.0f} s of simulated time, and may never end. {reason}. "
+            'Interrupt it, and give a time, as in run(until="10s")',
+            may_raise=False,  # a filter must not make a run fail because the machine is slow
+        )
 
 
 LATER = "later"

@@ -177,7 +177,7 @@ class Snapshot:
     @property
     def consistent(self) -> bool:
         if self.vacuous:
-            warn(VacuousWarning, f"the check of the snapshot is vacuous: {self.vacuous}")
+            warn(VacuousWarning, "nothing checked", f"the check of the snapshot is vacuous: {self.vacuous}")
         return self.problem is None
 
     @property

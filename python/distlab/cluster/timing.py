@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Self, cast
@@ -11,7 +10,7 @@ from .. import units
 from .._core import nanoseconds
 from .._support._caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..errors import ParameterError, ParameterTypeError
-from ..errors._warn import is_own_frame
+from ..errors._warn import one_call
 from ..errors.guesses import explains_options, suggests_options
 from ..units import Duration
 from .faults import watching
@@ -67,12 +66,12 @@ class Timed(ClusterInterface):
         """The simulated time, in seconds. Reading it warns where :meth:`run_until` has reached its default timeout."""
         now = units.seconds(now_ns := self._world.now)
         deadline_ns, is_default = self._last_deadline
-        if now_ns == deadline_ns and not is_own_frame(sys._getframe(1)):
+        if now_ns == deadline_ns:
             if is_default:
                 return reported(now, self._deadline_caveats(), scope_of(self), "now")
             # A program that chose the timeout may expect it to pass. Only a sweep's table would hide that it did.
             collect(now, self._deadline_caveats(), "now")
-        elif self._has_jobs and not is_own_frame(sys._getframe(1)) and (caveats := self._job_caveats()):
+        elif self._has_jobs and (caveats := self._job_caveats()):
             return reported(now, caveats, scope_of(self), "now")
         return now
 
@@ -172,7 +171,7 @@ class Timed(ClusterInterface):
             return self
         time_ns = nanoseconds(until, "until")
         if self._is_too_late(time_ns):
-            raise ParameterError("until", until, f"a time that is not in the past (now is {self.now:g} s)")
+            raise ParameterError("until", until, f"a time that is not in the past (now is {self._now:g} s)")
         return self._run(time_ns, progress)
 
     def run_until(self, condition: Op | Callable[..., object], timeout: Duration = "60s") -> bool:
@@ -260,6 +259,7 @@ class Timed(ClusterInterface):
         while self._scheduled:
             self._run(max(self._scheduled[0][0], self._world.now), False)
 
+    @one_call
     def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
         self._require_runnable()
         journal = self._journal
@@ -288,5 +288,5 @@ class Timed(ClusterInterface):
         """
         time_ns = nanoseconds(time, "time")
         if self._is_too_late(time_ns):
-            raise ParameterError("time", time, f"a time that is not in the past (now is {self.now:g} s)")
+            raise ParameterError("time", time, f"a time that is not in the past (now is {self._now:g} s)")
         return Schedule(cast("Cluster", self), time_ns)

@@ -183,6 +183,7 @@ def _with_frozen_arrivals(
             if "costs" in recorded and "costs" in trace._guessed and is_drawn:  # a pool sends costs with the keys
                 warn(
                     NoEffectWarning,
+                    "unused costs",
                     "the costs of the trace have no effect with keys=. Leave out one, as with cost=None",
                 )
                 trace = trace.without("costs")
@@ -195,7 +196,7 @@ def _with_frozen_arrivals(
 def _start(cluster: Cluster, options: Mapping[str, Any]) -> Any:
     """Return the start of a workload: now, unless a later time is given."""
     is_later = options["start"] is not None and nanoseconds(options["start"], "start") >= cluster._world.now
-    return options["start"] if is_later else cluster.now
+    return options["start"] if is_later else cluster._now
 
 
 def _parameters(defaults: Mapping[str, Any]) -> list[inspect.Parameter]:

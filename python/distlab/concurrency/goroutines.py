@@ -344,7 +344,7 @@ class Goroutines:
         if bad:
             raise ConcurrencyError(bad[0], "\n".join(f"  {it}" for it in self.goroutines), bad)
         if self.vacuous:
-            warn(VacuousWarning, f"the check of the run is vacuous: {self.vacuous}")
+            warn(VacuousWarning, "nothing checked", f"the check of the run is vacuous: {self.vacuous}")
         return self
 
     @property

@@ -183,7 +183,7 @@ class _Findings(Savable):
     def _reported(self) -> Self:
         """Warn if the search is vacuous, and return this result."""
         if reason := self.vacuous:
-            warn(VacuousWarning, f"the search for concurrency bugs is vacuous: {reason}")
+            warn(VacuousWarning, "nothing explored", f"the search for concurrency bugs is vacuous: {reason}")
         return self
 
     def raise_if_bad(self, *, races: bool = True) -> Self:

@@ -1,21 +1,19 @@
-"""The one way to warn: with a category, at the user's line, merged within a call, and once in a scope.
+"""The one way to warn: at once, at the user's line, and with a text that starts with its kind.
 
-The stack tells which call a warning belongs to, so users' callbacks and other threads get their own warnings. The
-first warning of a call installs a :class:`_Watcher`, which issues all of them when the call ends. So a function needs
-no decorator, and a call that does not warn pays nothing.
+Two kinds of block stand between :func:`warn` and ``warnings.warn``. :class:`OneCall` lets a call finish although a
+filter turns its warning into an error, and :class:`KeptWarnings` keeps the warnings of a worker for its caller.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from functools import wraps
-from itertools import takewhile
-from opcode import opname
-from types import FrameType
-from typing import Any, ParamSpec, TypeVar
+from types import FrameType, FunctionType
+from typing import Any, NamedTuple, ParamSpec, Self, TypeVar
 from weakref import WeakKeyDictionary
 
 from .base import DistlabError
@@ -26,28 +24,40 @@ _R = TypeVar("_R")
 QUIET = ContextVar("quiet", default=False)
 """Whether the warnings of distlab's own categories are suppressed."""
 
-_OWN_FRAMES = ("distlab", "contextlib", "dataclasses", "functools", "reprlib")
+_OWN_PACKAGES = ("distlab", "contextlib", "dataclasses", "functools", "reprlib")
 """This package, and the standard modules through which it calls itself."""
 
-_AS_USERS = (
-    # These may run until the process ends.
-    "distlab.cli.",
-    "distlab.experiments.pytest.",
-    "distlab._parallel._workers.",
-    # These filter or collect the warnings of their calls.
-    "distlab.assignments.",
-    "distlab.experiments.sweeps._rows.PythonRows.execute",
-    "distlab.plot._failure_sequence.png_of",
-)
-"""The beginnings of the names of functions that call the package as a user does, and get each call's warnings."""
-
-_Reasons = dict[tuple[str, tuple[str, int] | None], None]
-"""The distinct reasons of a warning in order, each with the file and line that it is about; None for the caller's."""
-
-_Warnings = dict[type[Warning], _Reasons]
-
-_held: dict[FrameType, _Warnings] = {}  # by the frame whose end they wait for
+_BLOCK: ContextVar[_Block | None] = ContextVar("innermost_block", default=None)
+_open_calls: set[OneCall] = set()  # of all threads and contexts
 _warned_of_code: WeakKeyDictionary[Any, set[str]] = WeakKeyDictionary()
+
+
+class Place(NamedTuple):
+    """A line of the user's code, with the name of its module, which filters match."""
+
+    file: str
+    line: int
+    module: str
+
+    @classmethod
+    def within(cls, function: FunctionType, line: int) -> Place:
+        """Return the place of a line of a function."""
+        return cls(function.__code__.co_filename, line, function.__module__)
+
+
+class Notice(NamedTuple):
+    """A warning that is yet to meet the filters. Without a place, it is about the line that has called this package."""
+
+    category: type[Warning]
+    kind: str
+    text: str
+    place: Place | None = None
+    may_raise: bool = True
+
+    @property
+    def message(self) -> str:
+        """The whole text, which filters match."""
+        return f"{self.kind}: {self.text}"
 
 
 class WarningScope:
@@ -58,30 +68,40 @@ class WarningScope:
 
 def warn(
     category: type[Warning],
+    kind: str,
     *reasons: str | None,
     once: tuple[Any, str] | None = None,
-    at: tuple[str, int] | None = None,
-    is_urgent: bool = False,
+    at: Place | None = None,
+    may_raise: bool = True,
 ) -> None:
-    """Issue a warning with a line for each reason that is not empty. Without such a reason, do nothing.
+    """Issue a warning for each reason that is not empty.
 
     Parameters
     ----------
+    kind : str
+        A few plain words that begin the text, so that a filter can select it. No kind may begin with another.
     once : (object, str), optional
-        The scope in which the warning is not repeated, and its subject: see :func:`is_new`. By default the scope is
-        the user's call.
-    at : (str, int), optional
-        The file and line to show, in place of those of the first caller outside this package.
-    is_urgent : bool
-        Whether to issue it now, and not when the user's call returns, which it may never do.
+        The scope in which the warning is not repeated, and its subject: see :func:`is_new`.
+    at : Place, optional
+        The line to show, in place of that of the first caller outside this package.
+    may_raise : bool
+        If False, the filter "error" only shows the warning.
     """
-    if not any(reasons) or (QUIET.get() and issubclass(category, DistlabError)) or (once and not is_new(*once)):
+    if not any(reasons) or _is_suppressed(category) or (once and not is_new(*once)):
         return
-    found: _Reasons = {(reason, at): None for reason in reasons if reason}
-    if is_urgent:
-        _issue(category, found)
-    else:
-        _hold({category: found}, sys._getframe(1))
+    issue(*(Notice(category, kind, reason, at, may_raise) for reason in reasons if reason))
+
+
+def issue(*notices: Notice) -> None:
+    """Issue warnings, such as those that a worker has kept."""
+    with OneCall() as call:
+        for notice in notices:
+            if not _is_suppressed(notice.category):
+                call.receive(notice)
+
+
+def _is_suppressed(category: type[Warning]) -> bool:
+    return QUIET.get() and issubclass(category, DistlabError)
 
 
 def is_new(scope: Any, subject: str) -> bool:
@@ -97,132 +117,154 @@ def is_new(scope: Any, subject: str) -> bool:
     return not was_known
 
 
-def at_full_speed(function: Callable[_P, _R]) -> Callable[_P, _R]:
-    """Wrap a function so that it holds the warnings of its call itself, and no :class:`_Watcher` slows it.
+def users_place() -> Place:
+    """Return the line that has called this package."""
+    *_, frame = _frames_to_user()
+    return Place(frame.f_code.co_filename, frame.f_lineno, frame.f_globals.get("__name__", "<string>"))
 
-    Merging does not depend on this. The decorators that check options apply it, and so it covers the simulations.
+
+def _frames_to_user() -> Iterator[FrameType]:
+    """Yield the frame that iterates and its callers, up to and including the first one outside this package."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None:
+        yield frame
+        is_own = str(frame.f_globals.get("__name__")).partition(".")[0] in _OWN_PACKAGES
+        frame = frame.f_back if is_own else None
+
+
+def _pass_on(notice: Notice, block: _Block | None) -> None:
+    """Give a warning to a block if that takes it, and otherwise to the filters."""
+    if block is not None and block.is_open and not block.has_filter_for(notice):
+        block.receive(notice)
+        return
+    try:
+        if notice.place is None:
+            warnings.warn(notice.message, notice.category, stacklevel=len(list(_frames_to_user())))
+        else:
+            file, line, module = notice.place
+            names = getattr(sys.modules.get(module), "__dict__", {})
+            registry = names.setdefault("__warningregistry__", {})  # of the warnings that a filter shows only once
+            warnings.warn_explicit(notice.message, notice.category, file, line, module, registry)
+    except notice.category as error:
+        if notice.may_raise:
+            raise
+        file, line, _ = notice.place or users_place()
+        warnings.showwarning(error, notice.category, file, line)
+
+
+class _Block:
+    """A ``with`` block that receives the warnings of this package, except those that the code in it filters itself."""
+
+    def __enter__(self) -> Self:
+        self.outer, self._filters = _BLOCK.get(), list(warnings.filters)
+        self.is_open = True  # a task of asyncio keeps a copy of the context after the block has ended
+        self._token = _BLOCK.set(self)
+        return self
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        self.is_open = False
+        _BLOCK.reset(self._token)
+
+    def has_filter_for(self, notice: Notice) -> bool:
+        """Return whether a filter that was added within the block matches a warning."""
+        earlier, place = set(map(id, self._filters)), notice.place or users_place()
+        added = [entry for entry in warnings.filters if id(entry) not in earlier]
+        return any(
+            issubclass(notice.category, category)
+            and (message is None or message.match(notice.message))
+            and (module is None or re.match(module, place.module))
+            and line in (0, place.line)
+            for _, message, category, module, line in added
+        )
+
+    def receive(self, notice: Notice) -> None:
+        """Handle a warning that was issued in the block."""
+        raise NotImplementedError
+
+
+class OneCall(_Block):
+    """A call that gives each reason only once, and that no warning interrupts.
+
+    If a filter turns warnings into errors, the end of the outermost call raises the first, with notes of the others.
+    So no cluster is left half changed, and no handler or check of the user seems to have failed.
+
+    With ``ignores_figures``, texts that differ only in their numbers are one reason, as those of a swarm's runs are.
     """
+
+    def __init__(self, *, ignores_figures: bool = False) -> None:
+        self._ignores_figures = ignores_figures
+        self._reasons: set[tuple[str, Place]] = set()
+        self.errors: list[Warning] = []
+
+    def __enter__(self) -> Self:
+        _open_calls.add(self)
+        return super().__enter__()
+
+    def receive(self, notice: Notice) -> None:
+        """Issue a warning, unless the call has given its reason before."""
+        text = re.sub(r"\b\d[\d.,]*\b", "", notice.message) if self._ignores_figures else notice.message
+        if (reason := (text, notice.place or users_place())) not in self._reasons:
+            self._reasons.add(reason)
+            try:
+                _pass_on(notice, self.outer)
+            except notice.category as error:
+                self.errors.append(error)
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        _open_calls.remove(self)
+        super().__exit__(kind, error, traceback)
+        if self.errors:
+            self.raise_errors(error)
+
+    def raise_errors(self, failure: BaseException | None = None) -> None:
+        """Raise the first error so far, unless the call has a failure of its own. Either gets notes of the others."""
+        first, *others = self.errors if failure is None else (failure, *self.errors)
+        self.errors = []
+        for other in others:
+            first.add_note(f"{type(other).__name__}: {other}")
+        if failure is None:
+            raise first
+
+
+def one_call(function: Callable[_P, _R]) -> Callable[_P, _R]:
+    """Decorate a function so that it runs in a :class:`OneCall`."""
 
     @wraps(function)
     def call(*arguments: _P.args, **options: _P.kwargs) -> _R:
-        try:
+        with OneCall():
             return function(*arguments, **options)
-        finally:
-            if _held and (found := _held.pop(sys._getframe(), None)):
-                _hold(found, sys._getframe().f_back)
 
     return call
 
 
-_WRAPPER_CODE = at_full_speed(print).__code__
+def is_in_call() -> bool:
+    """Return whether a :class:`OneCall` is in progress, as it is whenever a cluster calls the user's code."""
+    return bool(_open_calls)
 
 
-def _hold(found: _Warnings, innermost: FrameType | None) -> None:
-    """Keep warnings until the call that a frame belongs to ends. Issue them now if that end cannot be seen."""
-    frames = _frames_of_call(innermost)
-    if wrappers := [frame for frame in frames if frame.f_code is _WRAPPER_CODE]:
-        holder = wrappers[-1]
-    elif frames and (frames[-1] in _held or _Watcher(frames[-1]).install()):
-        holder = frames[-1]
-    else:
-        _issue_all(found)
-        return
-    for category, reasons in found.items():
-        _held.setdefault(holder, {}).setdefault(category, {}).update(reasons)
+def stop_if_warned() -> None:
+    """Raise now what the end of the enclosing calls would raise. A long wait or search calls this where it can stop."""
+    block = _BLOCK.get()
+    while isinstance(block, OneCall):
+        if block.errors:
+            block.raise_errors()
+        block = block.outer
 
 
-class _Watcher:
-    """A profile function that issues the warnings of a call when its outermost frame returns, yields or raises.
+class KeptWarnings(_Block):
+    """Keeps the warnings of a worker in ``notices``, so that they meet the filters of its caller, and not its own.
 
-    Unlike a finalizer, it can raise from the call, as the filter "error" requires. Unlike a trace function, it does not
-    compete with debuggers and coverage. It removes itself, and never replaces a profiler.
+    Unlike ``warnings.catch_warnings``, it allows runs on several threads.
     """
 
-    def __init__(self, frame: FrameType) -> None:
-        self._frame: FrameType | None = frame  # None once it has nothing to issue
-        self._outer: Any = sys.getprofile()  # the watcher of an enclosing call, whose callback has made this call
-        self._gets_events = False
+    def __init__(self) -> None:
+        self.notices: list[Notice] = []
+        self._frame = id(sys._getframe(1))  # the frame itself would form a cycle with its variables
 
-    def install(self) -> bool:
-        """Begin to watch, and return whether that works."""
-        if self._outer is None or isinstance(self._outer, _Watcher):
-            sys.setprofile(self)
-            sys.getprofile()  # any call is an event, except within a trace function, as at a debugger's prompt
-        if not self._gets_events:
-            self._remove()
-        return self._gets_events
-
-    def __call__(self, frame: FrameType, event: str, _: object) -> None:
-        self._gets_events = True
-        if frame is self._frame and event == "return":
-            self._finish(frame)
-        elif frame.f_code is _WRAPPER_CODE and event == "call" and self._frame in _frames_of_call(frame):
-            _held[frame] = self._remove()  # the wrapper hands them back when it ends
-
-    def _finish(self, frame: FrameType) -> None:
-        try:
-            _issue_all(self._remove())
-        except BaseException:
-            # From Python 3.12 on, a tracer that has seen this frame return also sees it end by the exception. A second
-            # call keeps its stack balanced.
-            has_returned = opname[frame.f_code.co_code[frame.f_lasti]].startswith(("RETURN", "YIELD", "RESUME"))
-            if sys.version_info >= (3, 12) and has_returned and (tracer := sys.gettrace()) is not None:
-                tracer(frame, "call", None)
-            raise
-
-    def _remove(self) -> _Warnings:
-        """Stop watching, and return the warnings so far."""
-        frame, self._frame = self._frame, None
-        current: object = sys.getprofile()
-        if current is self:
-            sys.setprofile(self._outer)
-        return {} if frame is None else _held.pop(frame, {})
-
-    def __del__(self) -> None:
-        if self._frame is not None:  # a callback has started a profiler, or an interrupt has hit this function
-            _issue_all(self._remove())
-
-
-def is_own_frame(frame: FrameType) -> bool:
-    """Return whether a frame runs this package's code, and not the user's."""
-    return str(frame.f_globals.get("__name__")).partition(".")[0] in _OWN_FRAMES
-
-
-def _own_frames(frame: FrameType | None) -> Iterator[FrameType]:
-    """Yield a frame and its callers, up to the user's code."""
-    while frame is not None and is_own_frame(frame):
-        yield frame
-        frame = frame.f_back
-
-
-def _frames_of_call(innermost: FrameType | None) -> list[FrameType]:
-    """Return a frame and its callers, up to the user's code or a part of this package that acts as a user."""
-    return list(takewhile(lambda frame: not _acts_as_user(frame), _own_frames(innermost)))
-
-
-def _acts_as_user(frame: FrameType) -> bool:
-    name = f"{frame.f_globals['__name__']}.{frame.f_code.co_qualname}"
-    return name.startswith(_AS_USERS) or frame.f_code.co_name == "<module>"  # the latter for the examples in docstrings
-
-
-def _issue_all(found: _Warnings) -> None:
-    """Issue a warning of each category. If filters turn some into errors, raise the first, with notes of the others."""
-    errors = []
-    for category, reasons in found.items():
-        try:
-            _issue(category, reasons)
-        except category as error:
-            errors.append(error)
-    for other in errors[1:]:
-        errors[0].add_note(f"{type(other).__name__}: {other}")
-    if errors:
-        raise errors[0]
-
-
-def _issue(category: type[Warning], reasons: _Reasons) -> None:
-    _, first = next(iter(reasons))
-    text = "\n".join(f"{at[0]}:{at[1]}: {reason}" if at and at != first else reason for reason, at in reasons)
-    if first:
-        warnings.warn_explicit(text, category, *first)
-    else:
-        warnings.warn(text, category, stacklevel=len(list(_own_frames(sys._getframe()))) + 1)
+    def receive(self, notice: Notice) -> None:
+        """Keep a warning. If no code of the user has led to it in the worker, it is about the caller's line."""
+        is_from_user = self._frame not in map(id, list(_frames_to_user()))
+        place = notice.place or (users_place() if is_from_user else None)
+        if place is not None and place.module == "__mp_main__":  # the main script, in a process that was spawned
+            place = place._replace(module="__main__")
+        self.notices.append(notice._replace(place=place))

@@ -1,4 +1,7 @@
-"""Errors for names that users often guess, which say what to write instead."""
+"""Errors for names that users often guess, which say what to write instead.
+
+The decorators wrap most public functions, so they also make each call a :class:`OneCall` for its warnings.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from functools import wraps
 from inspect import isfunction, signature
 from typing import Any, ParamSpec, TypeVar, cast
 
-from ._warn import at_full_speed
+from ._warn import OneCall
 from .arguments import ParameterTypeError
 
 __all__ = ["explains_options", "missing_attribute", "reject_unknown", "suggests_options"]
@@ -103,9 +106,10 @@ def explains_options(advice: Mapping[str, str]) -> Callable[[Callable[_P, _R]], 
         def call(*arguments: _P.args, **options: _P.kwargs) -> _R:
             if options:
                 reject_unknown(method.__name__, options, known, advice)
-            return method(*arguments, **options)
+            with OneCall():
+                return method(*arguments, **options)
 
-        return at_full_speed(call)
+        return call
 
     return decorate
 
@@ -131,12 +135,13 @@ def _suggesting(function: Callable[_P, _R]) -> Callable[_P, _R]:
     @wraps(function)
     def call(*arguments: _P.args, **options: _P.kwargs) -> _R:
         try:
-            return function(*arguments, **options)
+            with OneCall():
+                return function(*arguments, **options)
         except TypeError as error:
             _explain(error, call, arguments, options)
             raise
 
-    return at_full_speed(call)
+    return call
 
 
 def _explain(error: TypeError, function: Any, arguments: tuple[Any, ...], options: Mapping[str, Any]) -> None:

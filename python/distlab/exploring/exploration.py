@@ -609,7 +609,7 @@ def _explored(
     reason = _vacuity(result, system, more, operations) if result.ok else None
     if reason is None:
         return result
-    warn(VacuousWarning, f"the exploration is vacuous: {reason}")
+    warn(VacuousWarning, "nothing explored", f"the exploration is vacuous: {reason}")
     return replace(result, vacuous=reason)
 
 
@@ -717,5 +717,5 @@ def _of_cluster(
     if found.ok is not False and model and not found.vacuous:
         advice = "Pass history=True" if model in PREFIX_CLOSED else "It holds only after a recovery: use a swarm"
         gaps.append(f"explore did not check the fault model's consistent={model!r}. {advice}")
-    warn(VacuousWarning, *gaps)
+    warn(VacuousWarning, "unproven pass", *gaps)
     return found

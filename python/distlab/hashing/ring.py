@@ -164,6 +164,7 @@ class HashRing(Placement):
             keys = "" if hash == "identity" else f", and keys are hashed with {hash}"
             warn(
                 AssumptionWarning,
+                "crowded tokens",
                 f"tokens= end at {self.positions[-1]} on a ring of 2^{bits} positions{keys}. If keys are positions, "
                 "use HashRing.assign(nodes, keys, size=), or bits= with hash='identity'; else bits= with hash='xxh64'",
             )

@@ -53,6 +53,7 @@ def calibrate(cluster: LiveCluster) -> dict[str, Any]:
     if utilization > BUSY:
         warn(
             RuntimeWarning,
+            "busy machine",
             f"This machine is busy: {utilization:.0%} of its CPU time is in use. Simulated nodes share no cores and no "
             "disk, so the calibrated simulation will be too optimistic. Calibrate and measure on an idle machine.",
         )

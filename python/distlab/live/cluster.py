@@ -188,7 +188,7 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
         cluster._manifest = Manifest(identity, source._world.names, list(placed), _membership(source), recorded)
         if folder.is_in_memory():
             text = f"{folder.path} is in memory (tmpfs), where syncs cost nothing: give live() a folder on a disk"
-            warn(RuntimeWarning, text)
+            warn(RuntimeWarning, "free syncs", text)
         cluster._launch(source, placed, payload)
         if recorded is None:  # only a start that succeeds fixes the options of an old folder
             cluster._update_manifest(options=options)

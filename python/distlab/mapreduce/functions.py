@@ -76,6 +76,7 @@ def warn_of_unused_hooks(given: Any, role: str) -> None:
         kind = type(owner).__name__
         warn(
             RuntimeWarning,
+            "unused hook",
             f"{role} is a function, so {kind}.{hooks[0]} is not called. To have it called in each task, pass the class "
             f"{kind} or an instance, which must have a method {METHODS[role][0]} and no __call__",
         )

@@ -110,7 +110,7 @@ def warn_of_units(options: Mapping[str, Any]) -> None:
                 f"{term}: numbers in a distribution are seconds, not nanoseconds, so it has a time of "
                 f"{show_number(seconds)} s; write its times with a unit, such as '8ms'"
             )
-    warn(AssumptionWarning, *doubts)
+    warn(AssumptionWarning, "assumed unit", *doubts)
 
 
 def is_plain(value: Any) -> bool:

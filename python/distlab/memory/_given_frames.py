@@ -88,7 +88,7 @@ def read(initial: Any, refs: Any, source: Any, policies: Sequence[str]) -> Start
     if not columns["page"]:
         return Start()
     numbers, names = _numbered(columns["page"], source)
-    warn(AssumptionWarning, doubt, *_assumptions(columns, policies, refs))
+    warn(AssumptionWarning, "assumed frames", doubt, *_assumptions(columns, policies, refs))
     rows = range(len(numbers))
     times = columns.get("used", columns.get("loaded"))
     table: list[Sequence[Any]] = [
@@ -172,5 +172,6 @@ def warn_of_other_lfu_rules(pages: Sequence[int], frames: int, faults: int) -> N
         others = ", ".join(f"{count} faults if {rule}" for rule, count in counts.items())
         warn(
             AssumptionWarning,
+            "assumed policy",
             f"LFU counts the uses since a page was loaded, and breaks ties by LRU. There are {others}",
         )

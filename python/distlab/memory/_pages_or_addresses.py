@@ -66,6 +66,7 @@ def warn_of_pages(given: Any, column: NDArray[np.uint64], page_bits: int, parame
     if looks_like_pages(column) or _is_reference_string(column, page_bits):
         warn(
             RuntimeWarning,
+            "pages or addresses",
             f"{parameter}: the values are read as addresses in bytes, but are unaligned like page numbers; "
             f"pass `values << {page_bits}` if they are pages, or dl.memory.MemoryTrace(values) if they are addresses",
         )
@@ -75,7 +76,11 @@ def warn_of_reference_bits(refs: Any) -> None:
     """Warn of text such as "0111 1011", in which a question on aging gives the bits of all pages at each tick."""
     words = re.findall(r"\w+", refs) if isinstance(refs, str) else []
     if len(words) > 1 and all(re.fullmatch("[01]{3,}", word) for word in words):
-        warn(AssumptionWarning, "refs: the values are read as page numbers, but look like rows of reference bits")
+        warn(
+            AssumptionWarning,
+            "pages or bits",
+            "refs: the values are read as page numbers, but look like rows of reference bits",
+        )
 
 
 def warn_of_addresses(column: NDArray[np.uint64]) -> None:
@@ -88,6 +93,7 @@ def warn_of_addresses(column: NDArray[np.uint64]) -> None:
     if aligned == 1 or (aligned > 0.38 and is_large) or _within(values, _PROCESS_ADDRESSES):
         warn(
             RuntimeWarning,
+            "pages or addresses",
             "refs: the values are read as page numbers, but look like addresses; pass page_bits=12 if they are "
             "addresses in pages of 4 KiB, or dl.memory.RequestTrace(values) if each is a page",
         )

@@ -417,7 +417,7 @@ class Emat:
             raise ParameterTypeError(name, terms[name], problem="is the term to solve for, so it cannot be given")
         question = _read_question(terms | {term: 0.0}, form, parallel, unknown=term)
         found = question.solve(term, target)
-        warn(AssumptionWarning, *_unclear_terms(question.terms | {term: found}, parallel))
+        warn(AssumptionWarning, "ambiguous term", *_unclear_terms(question.terms | {term: found}, parallel))
         return found
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
@@ -532,9 +532,11 @@ def _read_question(given: Mapping[str, Any], form: Form, parallel: Parallel, unk
     used = [name for name, letter in letters.items() if (values[letter] != _DEFAULTS.get(letter, 0)).any()]
     unclear = [] if unknown else _unclear_terms(terms, parallel)  # or else they await the solution
     _RULES.check({**values, "parallel": parallel}, *used, *(["parallel"] if parallel else []))
-    warn(RuntimeWarning, *_misread_terms(given, values))
+    warn(RuntimeWarning, "misread term", *_misread_terms(given, values))
     assumptions = _assumptions_without_tlb(given, values, form, walk_is_data=walk_is_data)
-    warn(AssumptionWarning, *assumptions, *unclear, *_impossible_times(given, values))
+    warn(AssumptionWarning, "assumed machine", *assumptions)
+    warn(AssumptionWarning, "ambiguous term", *unclear)
+    warn(AssumptionWarning, "assumed unit", *_impossible_times(given, values))
     lookups = _selected_lookups(parallel)
     return _Question((_form(form), "tlb" in lookups, "cache" in lookups, walk_is_data), terms)
 

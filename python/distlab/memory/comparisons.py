@@ -81,7 +81,11 @@ class _Comparison(Savable):
         reported(None, steady_caveats(self._doubt))
         steady_ns = self._without_first_touches()
         if np.isnan(steady_ns[self.evictions > 0]).any():
-            warn(VacuousWarning, "the steady EMAT is nan for machines that evicted pages; use Mmu.replay for those")
+            warn(
+                VacuousWarning,
+                "no steady time",
+                "the steady EMAT is nan for machines that evicted pages; use Mmu.replay for those",
+            )
         return steady_ns
 
     def _without_first_touches(self) -> NDArray[np.float64]:

@@ -103,6 +103,7 @@ class Recorder(WarningScope):
         if in_order and not any(in_order):
             warn(
                 AssumptionWarning,
+                "assumed order",
                 "the operation is recorded with the last index fastest, but numpy goes through these arrays in the "
                 "order of memory; apply it to their .T for numpy's order, or write it as a loop",
                 once=(self, "order"),

@@ -665,7 +665,7 @@ def _csv(
     options |= {"delimiter": delimiter_byte, "base": base_name, "page_bits": _bits(page_bits)}
     assumed, doubts = inspect_csv(path, options, declined)
     reader = _core.TraceReader.csv(path, *options.values())
-    warn(RuntimeWarning, *doubts)
+    warn(RuntimeWarning, "guessed column", *doubts)
     return reader, assumed
 
 

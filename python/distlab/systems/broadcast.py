@@ -314,12 +314,12 @@ class Broadcast(ReadableCluster):
         deliveries: dict[tuple[str, Any], list[float]] = {}
         for node, log in logs.items():
             for position, message in enumerate((message for kind, message in log if kind == "deliver"), 1):
-                deliveries.setdefault((node, message), []).append(times.get((node, position), self.now))
+                deliveries.setdefault((node, message), []).append(times.get((node, position), self._now))
         return deliveries
 
     def _liars(self) -> set[str]:
         """Return the nodes that have had a Byzantine fault, according to the trace or the recorded calls."""
-        faults = [*self._world.timeline()["faults"], *(it for at, it in self._run_record().plan if at <= self.now)]
+        faults = [*self._world.timeline()["faults"], *(it for at, it in self._run_record().plan if at <= self._now)]
         lies = [it["lie"] for it in faults if isinstance(it, Mapping) and "lie" in it]
         return {it["node"] for it in lies if it["how"] != "truth"}
 

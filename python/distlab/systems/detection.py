@@ -160,7 +160,7 @@ class DetectingCluster(Cluster):
         for time, kind, label, node, number in _relevant_events(trace.columns, labels):
             replay.move_to(time)
             replay.note(kind if kind != "note" else label, node, number, self._suspects)
-        replay.move_to(self.now)
+        replay.move_to(self._now)
         quality = replay.quality(self.metrics["sent"])
         if self._detection_name:
             quality._detection_name = self._detection_name

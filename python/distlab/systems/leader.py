@@ -72,5 +72,5 @@ class LeaderCluster(StoreCluster):
         """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
         is_empty = not len(self._recorded("the changes of roles", accept=Gap.ANY))  # the plot then says so itself
         columns = self._recorded("the changes of roles", accept=Gap.ANY if is_empty else Gap.CLEARED).columns
-        usual = {"faults": _deferred.plot.fault_intervals(columns, self.now), "until": self.now, "seed": self.seed}
+        usual = {"faults": _deferred.plot.fault_intervals(columns, self._now), "until": self._now, "seed": self.seed}
         return _deferred.plot.timeline(_deferred.plot.role_changes(columns), ax, **{**usual, **options})

@@ -616,7 +616,11 @@ def validate(
         timestamps = checked_timestamps(timestamps, list(batch))
     elif stamped := [name for name in batch if re.fullmatch(r".+@\d+", str(name))]:
         example = {name: int(str(name).rpartition("@")[2]) for name in stamped}
-        warn(RuntimeWarning, f"the names of transactions set no order; to do so, pass timestamps={example}")
+        warn(
+            RuntimeWarning,
+            "assumed timestamps",
+            f"the names of transactions set no order; to do so, pass timestamps={example}",
+        )
     parts = {} if servers is None else parts_by_server(servers, batch)
     result = _validated(batch, policy, timestamps)
     if servers is not None:
@@ -752,7 +756,7 @@ def contention(
             commits, aborts = load.counts()["ok"], sum(cluster.aborts().values())
             throughput = load.throughput
             if any(caveat.is_bound for caveat in load.latency.caveats):  # starved transactions need time to commit
-                cluster.run_for(20 * cluster.now)
+                cluster.run_for(20 * cluster._now)
             p50, p99 = load.latency.quantile([0.5, 0.99])
             rate = aborts / max(commits + aborts, 1)
             rows.append((name, skew, throughput, rate, p50, p99, commits))

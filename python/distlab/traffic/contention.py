@@ -128,6 +128,7 @@ def warn_of_contention(work: Any, parallelism: Iterable[int]) -> None:
         if fewest <= most_held:
             warn(
                 AssumptionWarning,
+                "logged contention",
                 f"work= is from logged requests that overlap, and {share:.0%} or more of it is contention, which this "
                 "pool adds again. Give own_work() the cores= of the logged server, use a quieter log, or confirm with "
                 "dl.Empirical(work.samples)",
@@ -140,6 +141,7 @@ def warn_of_contended_costs(trace: Any, cores: int) -> None:
     if cores <= overlaps.held.max() and overlaps.excess(costs, np.ones(len(costs), bool)) > MATERIAL * costs.mean():
         warn(
             AssumptionWarning,
+            "logged contention",
             "the logged durations include the contention of requests that overlap, which this pool adds again. Give "
             "it work=trace.own_work(cores=...), and replay trace.without('costs')",
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
@@ -57,7 +58,7 @@ class EndTimes:
     def __init__(self, records: Records, logged_at: str | None, *, is_time_named: bool = False) -> None:
         self._records, self._is_given = records, logged_at is not None
         self._time = records.header[records.positions["time"]]
-        self.warnings: list[str] = []
+        self.warnings = defaultdict[str, list[str]](list)  # by kind
         name, candidates = _plain(self._time, "time"), _duration_columns(records)
         stated = logged_at or ("start" if name.startswith(_STARTS) else records.logged_at)  # None if nothing says it
         self._is_guess = not self._is_given and (stated is None or records.is_server_guessed)
@@ -96,7 +97,7 @@ class EndTimes:
 
     def _report_earlier(self, start: Any) -> None:
         self._is_guess = False
-        self.warnings.append(
+        self.warnings["assumed arrivals"].append(
             f"{self._records.name}: {self._time!a} is taken as the arrival of each request, but {start!a} is "
             f"earlier; pass time={start!a} to use that, or time={self._time!a} to confirm"
         )
@@ -140,7 +141,9 @@ class EndTimes:
             return None
         self._columns = {}
         if (filled := fill_missing(seconds, label, "duration")) and not (has_costs and positions == [cost]):
-            self.warnings.append(f"{records.name}: {filled}, which is their latency and gives their arrival")
+            self.warnings["filled values"].append(
+                f"{records.name}: {filled}, which is their latency and gives their arrival"
+            )
         self.description += f", minus {' and '.join(names)}"
         seconds *= units.SECOND
         return np.asarray(np.rint(np.minimum(seconds, _MAX_DURATION_NS, out=seconds), out=seconds), np.int64)
@@ -171,13 +174,13 @@ class EndTimes:
         if self._is_given:
             raise ParameterError("logged_at", "end", '"start"', problem)
         self._columns = {}
-        self.warnings.append(
+        self.warnings["assumed arrivals"].append(
             f"{self._records.name} has end times, which are used as arrivals (logged_at='start' says so): {problem}"
         )
 
     def _doubt(self, reason: str) -> None:
         self._is_guess = False
-        self.warnings.append(
+        self.warnings["assumed arrivals"].append(
             f"{self._records.name}: {self._time!a} is taken as the {'end' if self._is_end else 'start'} of each "
             f"request, but {reason}; pass logged_at='end' to subtract the durations, or logged_at='start' not to"
         )

@@ -62,7 +62,7 @@ def own_work(trace: Any, cache: Any, ttl: Any, backend: Any, cores: Any, workers
             f"{error / samples.mean():.0%}, since it rests on {len(samples):,} requests. Predictions near full load "
             "are far more uncertain. Use a longer log"
         )
-    warn(AssumptionWarning, *doubts)
+    warn(AssumptionWarning, "uncertain work", *doubts)
     if len(samples) > MAX_SAMPLES:  # the means of equal groups keep the mean, also of a heavy tail
         edges = np.arange(MAX_SAMPLES + 1, dtype=np.int64) * len(samples) // MAX_SAMPLES
         samples = np.add.reduceat(np.sort(samples), edges[:-1].astype(np.intp, copy=False)) / np.diff(edges)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
@@ -15,6 +16,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._core import Cells
 from ..errors import AssumptionWarning, DistlabError, ParameterError, TraceError, warn
+from ..errors._warn import one_call
 from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
 from .columns import AUTO, is_guess, is_missing, is_usual, plain_name, unit_in, usual_role
 from .costs import CostColumn, checked_cost_unit, fill_missing
@@ -117,14 +119,19 @@ def file_records(
         yield CsvFile(text, wanted, delimiter) if found is None else found(text, wanted)
 
 
+@one_call
 def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Options) -> dict[str, Any]:
     """Read all rows, and return the fields of a trace. ``wanted`` is the choice of columns, or None for arrays."""
     reader = _Reader(records, wanted, options)
     for batch in records.batches():
         reader.add(batch)
     fields = reader.finish()
-    warn(RuntimeWarning, *reader.warnings)
-    warn(AssumptionWarning, *records.doubts, *reader.ends.warnings)
+    for kind, texts in reader.warnings.items():
+        warn(RuntimeWarning, kind, *texts)
+    warn(AssumptionWarning, "irregular rows", *records.doubts)
+    warn(AssumptionWarning, "no cost column", reader.unused_durations)
+    for kind, texts in reader.ends.warnings.items():
+        warn(AssumptionWarning, kind, *texts)
     return fields
 
 
@@ -163,7 +170,8 @@ class _Reader:
         self.costs = CostColumn() if "cost" in self.names else None
         self.has_request_lines: bool | None = None
         self.count = 0
-        self.warnings: list[str] = []
+        self.warnings = defaultdict[str, list[str]](list)  # by kind
+        self.unused_durations = ""  # the warning if no column is used as costs, but some could be
         self.late: dict[int, tuple[str, int]] = {}  # by position: the role that a column could have, and its values
         records.on_new_column = self._consider
         for position in () if self.is_arrays else range(len(records.header)):
@@ -214,7 +222,7 @@ class _Reader:
                 elif role in self.guessed:
                     self.unreadable.add(role)
                     del self.labels[role]
-                    self.warnings.append(
+                    self.warnings["unused column"].append(
                         f"the column {self.names[role]!r} is not used ({role}=None says so): {failure}"
                     )
                 else:
@@ -235,7 +243,7 @@ class _Reader:
         self._report_assumed_seconds(times)
         interval = self._interval(times, first_reading)
         if interval and "time" in self.auto and "msec" in map(self.records.header.__getitem__, self.records.unused()):
-            self.warnings.append(
+            self.warnings["rounded times"].append(
                 f"{self.records.name}: the times are rounded, but the field 'msec' has exact ones; pass time='msec'"
             )
         if durations is not None:
@@ -273,7 +281,8 @@ class _Reader:
     def _report_columns(self, fields: dict[str, Any]) -> None:
         """Add the warnings about columns that were not used, or only in part."""
         if fields.keys() & {"_costs", "_latencies"}:  # without durations, nothing depends on the outcomes
-            self.warnings += self.responses.warnings
+            for kind, texts in self.responses.warnings.items():
+                self.warnings[kind] += texts
         self._report_late(fields)
         if fields["_keys"] is None and "key" in self.auto:
             self._report_unused_text()
@@ -331,7 +340,7 @@ class _Reader:
         times = times[resorted]
         if early := int(np.searchsorted(times, 0)):
             times[:early] = 0
-            self.warnings.append(
+            self.warnings["early requests"].append(
                 f"{self.records.name}: {early:,} of {len(times):,} requests began before the origin, and arrive at it; "
                 "pass origin='first' to start with the earliest"
             )
@@ -417,12 +426,12 @@ class _Reader:
             raise TraceError("path", records.name, problem=f"no line of {records.name} is a request; {example}")
         rows = "lines" if isinstance(records, FileRecords) else "rows"
         counts = f"{records.skipped:,} of {records.skipped + records.merged + self.count:,} {rows}"
-        self.warnings.append(f"{records.name}: skipped {counts} that are no requests; {example}")
+        self.warnings["skipped lines"].append(f"{records.name}: skipped {counts} that are no requests; {example}")
 
     def _report_late(self, fields: Mapping[str, Any]) -> None:
         for position, (role, count) in self.late.items():
             if count and fields.get(f"_{role}s") is None:
-                self.warnings.append(
+                self.warnings["unused column"].append(
                     f"{self.records.name}: {count:,} values of {self.records.label(position)} are not used as {role}s, "
                     f"since the first rows have none; move a row with one to the top, or pass {role}=None"
                 )
@@ -435,7 +444,7 @@ class _Reader:
             if isinstance(cell, str) and not is_time(cell) and source_of(records.header[position]) is None:
                 unused.append(records.header[position] or position)
         if unused:
-            self.warnings.append(
+            self.warnings["no key column"].append(
                 f"{records.name} has no column with a usual name for keys, so a workload draws keys at random. "
                 f"Its unused text columns are {', '.join(map(repr, unused[:10]))}; pass key={unused[0]!r} or another "
                 "of them to RequestTrace.read or from_columns, or key=None"
@@ -451,17 +460,17 @@ class _Reader:
                     unused.append(records.header[position])
         if unused:
             best = min(unused, key=lambda name: not _SERVER.search(plain_name(name, "cost")))
-            records.doubts += (
+            self.unused_durations = (
                 f"{records.name} has no column with a usual name for costs, so its requests have none. Its unused "
                 f"durations are {', '.join(map(ascii, unused[:10]))}; pass cost={best!a} or another of them to "
-                "RequestTrace.read or from_columns, or cost=None",
+                "RequestTrace.read or from_columns, or cost=None"
             )
 
     def _report_assumed_seconds(self, times: Nanoseconds) -> None:
         """Warn of sorted times without a unit that span more than a day, since they are often milliseconds."""
         days = int(times[-1] - times[0]) / (24 * UNITS["h"])
         if self.times.assumes_seconds and days > 1 and not self.is_arrays and self.names["time"] != "seconds":
-            self.warnings.append(
+            self.warnings["assumed unit"].append(
                 f"{self.records.name}: {self.names['time'] or 'time'!r} is taken as seconds, so the trace spans "
                 f"{days:,.1f} days; pass unit='s' to confirm that, or another unit, such as unit='ms'"
             )
@@ -482,13 +491,13 @@ class _Reader:
         # Other times may be bursts that were written on purpose, so they need more evidence.
         if grid and isinstance(self.records, FileRecords) and (grid.is_uneven or interval == units.SECOND):
             if not grid.is_uneven:
-                self.warnings.append(
+                self.warnings["rounded times"].append(
                     f"{self.records.name} has equal bursts at whole seconds, which are taken as rounded times and "
                     "spread out; pass spread=True to confirm that, or spread=False to keep the bursts"
                 )
             return interval
         if grid and grid.is_uneven:
-            self.warnings.append(
+            self.warnings["rounded times"].append(
                 f"the times of {self.records.name} look rounded to {units.seconds(interval):g} s, so its requests "
                 "arrive in bursts. Pass spread=True to RequestTrace to spread them out, or spread=False if the times "
                 "are exact"
@@ -502,7 +511,9 @@ class _Reader:
         if "cost" not in self.auto or self.options.cost_unit is not None:
             raise error from None
         self.costs = None
-        self.warnings.append(f"the column {self.names['cost']!r} is not used as costs (cost=None says so): {error}")
+        self.warnings["unused column"].append(
+            f"the column {self.names['cost']!r} is not used as costs (cost=None says so): {error}"
+        )
 
     def _seconds(self) -> NDArray[np.float64] | None:
         """Return the cost of each row, with the median in place of missing ones."""
@@ -515,7 +526,7 @@ class _Reader:
         known = next((word for word, length in UNITS.items() if length == unit), f"{units.seconds(unit):g} s each")
         self.cost_unit = known if self.costs.has_plain_numbers() else "durations"
         if others := self.records.other_costs:
-            self.warnings.append(
+            self.warnings["guessed column"].append(
                 f"{self.records.name}: the first of several unnamed decimals is taken as the cost; pass cost={name!r} "
                 f"to confirm that, pass log_format=, or choose a later one: {', '.join(map(repr, others))}"
             )
@@ -528,7 +539,7 @@ class _Reader:
             self._give_up_costs(ParameterError("costs" if self.is_arrays else "cost", name, "costs", problem))
             return None
         if filled := fill_missing(costs, repr(name), "cost"):
-            self.warnings.append(f"{self.records.name}: {filled}")
+            self.warnings["filled values"].append(f"{self.records.name}: {filled}")
         return costs
 
     def _cost_unit(self, costs: CostColumn) -> int | None:
@@ -538,19 +549,19 @@ class _Reader:
             return self.options.cost_unit
         of_format = self.records.units.get(name)
         if of_format == "s" and not self.records.is_http and not unit_in(name) and not costs.look_like_seconds(name):
-            self.warnings.append(
+            self.warnings["assumed unit"].append(
                 f"{self.records.name}: {name!r} is taken as seconds, but its numbers are whole or large; pass "
                 "cost_unit='s' to confirm that, or another unit, such as cost_unit='ms' or 'ns'"
             )
         if of_format == "s" and self.records.is_http and name == "duration" and "cost" in self.auto:  # Apache's %T
-            self.warnings.append(
+            self.warnings["rounded costs"].append(
                 f"{self.records.name}: 'duration' is rounded down to whole seconds, so shorter requests cost nothing; "
                 "pass cost='duration' to confirm that, or cost=None"
             )
         if unit := "s" if self.is_arrays else unit_in(name) or of_format:
             return UNITS[unit]
         if name == UNNAMED_INTEGER and self.records.is_http:
-            self.warnings.append(
+            self.warnings["assumed unit"].append(
                 f"{self.records.name}: the number at the end of each line is taken as the cost in microseconds, as "
                 "Apache's %D is; pass cost_unit='us' to confirm that, another unit, or cost=None"
             )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Callable
 from typing import Any
 
@@ -63,7 +64,8 @@ class Responses:
         self._is_history = "invoked" in records.header
         self._durations = CostColumn() if total is not None and records.is_complete(total) else None
         self._problem = ""  # the reason why the durations cannot be used
-        self.used, self.warnings = list[int](), list[str]()
+        self.used: list[int] = []
+        self.warnings = defaultdict[str, list[str]](list)  # by kind
         if total is not None and self._durations is not None:
             records.positions["latency"] = total
         self._named: int | None = None
@@ -101,7 +103,9 @@ class Responses:
             column = StatusColumn(source, self._count)
         else:
             if source < Source.RELATED and len(records.sample(position)):
-                self.warnings.append(f"{records.name}: {records.label(position)} is not used, since its length differs")
+                self.warnings["unused column"].append(
+                    f"{records.name}: {records.label(position)} is not used, since its length differs"
+                )
             return
         self._statuses[position], records.positions[f"status{position}"] = column, position
 
@@ -184,7 +188,9 @@ class Responses:
         values = f"{records.label(position)} ({column.examples()})"
         if self._successes is not None:
             if not column.has("declared"):
-                self.warnings.append(f"{records.name}: no value of {values} is among those of success=")
+                self.warnings["assumed outcomes"].append(
+                    f"{records.name}: no value of {values} is among those of success="
+                )
         elif not is_sure and column.forms.keys() != {"blank"}:
             problem = f"it is not clear which values of {values} mean success; list them with success=[...]"
             raise ParameterError("success", None, "the values that mean success", problem)
@@ -194,20 +200,20 @@ class Responses:
         records = self._records
         for position in self.used:
             if count := np.count_nonzero(rows[position] == UNREADABLE):
-                self.warnings.append(
+                self.warnings["unknown outcomes"].append(
                     f"{records.name}: {count:,} of {self._count:,} values of {records.label(position)} are no statuses "
                     f"({self._statuses[position].examples()}); the outcome of such a request is unknown, unless "
                     "another column tells it"
                 )
             count = np.count_nonzero(rows[position] == MESSAGE)
             if count >= 10 and 2 * count > self._count and position != self._named:  # they may say "no error"
-                self.warnings.append(
+                self.warnings["assumed outcomes"].append(
                     f"{records.name}: {count:,} of {self._count:,} requests count as failed for text such as "
                     f"{self._statuses[position].forms['text'][:40]!a}; pass status={records.label(position)} to "
                     "confirm that, and success=[...] for any values that mean success"
                 )
         if absent and not self._is_history:
-            self.warnings.append(
+            self.warnings["unknown outcomes"].append(
                 f"{records.name}: {absent:,} of {self._count:,} requests have no value in "
                 f"{' or '.join(map(records.label, self.used))}; their outcome is unknown"
             )
@@ -228,7 +234,7 @@ class Responses:
             is_likely = True
         if is_likely:
             self.description = self.description or f"none; pass status={label} with success=[...]"
-            self.warnings.append(
+            self.warnings["unused column"].append(
                 f"{self._records.name}: the {np.count_nonzero(meanings != ABSENT):,} values of {label} "
                 f"({column.examples()}) are not used as statuses, since their meaning is not certain"
                 f"{'' if self.used else ', so every request counts as a success'}. Pass status={label} with "
@@ -247,7 +253,7 @@ class Responses:
         elif self._statuses[position].source != Source.ERROR:
             return
         if not UPSTREAM.search(second) and (count := np.count_nonzero(is_bad & (found == OK))):
-            self.warnings.append(
+            self.warnings["assumed outcomes"].append(
                 f"{self._records.name}: {count:,} of {self._count:,} requests count as successes by {first}, but not "
                 f"by {second}; pass status={first} to confirm that, or status={second}"
             )
@@ -264,11 +270,11 @@ class Responses:
             seconds = self._durations.seconds(UNITS[unit] if unit else units.SECOND)
             if unit and not np.isnan(seconds).all() and not np.isinf(seconds).any():
                 if (filled := fill_missing(seconds, records.label(position), "latency")) and not self._is_history:
-                    self.warnings.append(f"{records.name}: {filled}")
+                    self.warnings["filled values"].append(f"{records.name}: {filled}")
                 return seconds
             self._problem = "its values are missing or above 100 years" if unit else "its name has no unit, such as _ms"
         if has_logged_costs:
-            self.warnings.append(
+            self.warnings["unused column"].append(
                 f"{records.name}: the costs also serve as latencies, since {records.label(position)} cannot be used: "
                 f"{self._problem}"
             )

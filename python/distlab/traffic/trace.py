@@ -553,6 +553,7 @@ class RequestTrace(Savable):
                 fix = "translate it with rename=, or " if column == "kinds" else ""
                 warn(
                     NoEffectWarning,
+                    "unused column",
                     f"the {column} of the trace have no effect, since this system has no {column[:-1]} {unknown[0]!a}; "
                     f"{fix}read the trace with {column[:-1]}=None",
                 )
@@ -592,7 +593,9 @@ class RequestTrace(Savable):
         """
         if self._costs is not None and "costs" not in self._guessed:
             problem = "the costs of the trace have no effect, since only a LoadBalancer uses them"
-            warn(NoEffectWarning, f"{problem}; leave them out with cost=None, or trace.without('costs')")
+            warn(
+                NoEffectWarning, "unused costs", f"{problem}; leave them out with cost=None, or trace.without('costs')"
+            )
         known, recorded = {name: index for index, name in enumerate(clients)}, self._distinct("clients")
         free = sorted(set(known.values()) - {known.get(it) for it in recorded}) or list(known.values())
         others = {name: free[turn % len(free)] for turn, name in enumerate(it for it in recorded if it not in known)}

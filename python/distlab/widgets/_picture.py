@@ -100,7 +100,7 @@ class Picture:
         True
         """
         if path is not None and (notice := self.payload.get("notice")):
-            warn(VacuousWarning, notice)
+            warn(VacuousWarning, "nothing to draw", notice)
         text = page(source(self._module), self.payload | self._values(), self.payload["title"] or self._kind)
         return written(text, path)
 

@@ -165,14 +165,14 @@ def player(
         raise ParameterTypeError("branches", branches, "a mapping of names to callables, or to (time, callable)")
     limit = REPLAYED if past_ns is not None and events is _EVENTS else int(events)
     settings = (end_ns, limit, units.text(title, "title"), height_of(height))
-    is_from_now = start is None and until is None and cluster.now > 0 and not cluster.manual
+    is_from_now = start is None and until is None and cluster._now > 0 and not cluster.manual
     if is_from_now and not branches and not cluster._scheduled and not cluster._view.pending():
         return _FinishedPlayer(cluster, events, *settings[2:])  # without a fork, which would repeat the run of hosts
     found = Player(cluster, *settings) if past_ns is None else _player_of_past(cluster, past_ns, settings)
     if is_from_now and not branches and _is_idle(cluster, found._branches[0].recording, limit):
         return _FinishedPlayer(cluster, events, *settings[2:])
     if is_from_now:
-        found._hint = _hint_at_start(cluster.now)
+        found._hint = _hint_at_start(cluster._now)
     if cluster.manual:
         found.perform(script)
     for name, wanted in (branches or {}).items():
@@ -212,7 +212,7 @@ def _period(cluster: Cluster, start: Any, until: Any) -> tuple[int | None, int |
     if start_ns is None:
         start_ns = 0 if end_ns is not None and end_ns <= now_ns else now_ns
     if start_ns > now_ns:
-        raise ParameterError("start", start, f"a time from 0 to now, {cluster.now:g} s")
+        raise ParameterError("start", start, f"a time from 0 to now, {cluster._now:g} s")
     if end_ns is not None and end_ns <= start_ns:
         raise ParameterError("until", until, f"a time after the start, {units.seconds(start_ns):g} s")
     return (start_ns, end_ns or now_ns) if start_ns < now_ns else (None, end_ns)

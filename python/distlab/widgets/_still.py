@@ -169,9 +169,9 @@ def _draw_pool(queues: Axes, latencies: Axes, course: Course) -> None:
         if (chosen := found.status == status).any():
             latencies.plot(found.time[chosen], 1e3 * found.latency[chosen], marker, color=colour, ms=4, label=label)
     if len(sent := found.unanswered):
-        end = course.own.cluster.now
+        end = course.own.cluster._now
         latencies.plot([end] * len(sent), 1e3 * (end - sent), "^", color=style.BLACK, ms=3, label="no response yet")
-    style.shade_faults(queues, Run.of_faults(course.own.cluster).faults(course.own.cluster.now))
+    style.shade_faults(queues, Run.of_faults(course.own.cluster).faults(course.own.cluster._now))
     pad = style.scaled(6 + 9 * min(len(queues.texts), 3))  # clears the labels of faults
     queues.set_title(course.title, loc="left", fontsize=style.scaled(10), pad=pad)
     style.legend(latencies, loc="lower left", bbox_to_anchor=(0, 1), ncols=2, borderaxespad=0)

@@ -8,7 +8,6 @@ import inspect
 import operator
 import pickle
 import random
-import re
 import threading
 import warnings
 from collections.abc import KeysView
@@ -670,11 +669,6 @@ class OrderDependent:
         cx.reply(op, (total, len(set(call)), all(name in call for name in {sender[:9] for sender in call})))
 
 
-def lines_of(warning):
-    """Return the line of each reason of a warning."""
-    return [warning.lineno, *map(int, re.findall(r"\.py:(\d+): ", str(warning.message)))]
-
-
 def test_iteration_over_a_new_set_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     lines, start = inspect.getsourcelines(OrderDependent)
     marked = [start + at for at, line in enumerate(lines) if line.rstrip().endswith("# !")]
@@ -684,8 +678,8 @@ def test_iteration_over_a_new_set_is_reported(monkeypatch: pytest.MonkeyPatch) -
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         world({"a": OrderDependent(), "b": OrderDependent()})
-    assert sorted(lines_of(*caught)) == marked and {it.filename for it in caught} == {__file__}
-    messages = str(caught[0].message).splitlines()
+    assert sorted(warning.lineno for warning in caught) == marked and {it.filename for it in caught} == {__file__}
+    messages = [str(warning.message) for warning in caught]
     assert any("OrderDependent.tell iterates over self.peers, " in it and "sorted(...)" in it for it in messages)
     world({"a": OrderDependent()})  # the warning is issued only once; a second one would be an error here
     monkeypatch.setattr(set_warnings._hash_seed, "fixed", lambda: "0")
@@ -720,7 +714,7 @@ def test_mutated_class_attributes_are_reported() -> None:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
             make()
-        assert [line for warning in caught for line in lines_of(warning)] == marked
+        assert [warning.lineno for warning in caught] == marked
         marked = []  # the warning is issued only once
     assert sorted(shared_lists.changes(Sharing)) == ["counts", "log"]
 

@@ -176,7 +176,9 @@ def verdicts(history, spec):
 @pytest.mark.parametrize("spec", SPECS)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:row .* the result is ignored")  # the generator gives pending operations a result
+@pytest.mark.filterwarnings(
+    "ignore:ignored value.* the result is ignored"
+)  # the generator gives pending operations a result
 def test_every_verdict_survives_every_round_trip(spec):
     outcomes = set()
     for seed in range(SEEDS):

@@ -65,7 +65,7 @@ def test_a_message_may_have_several_receivers_or_none():
         dl.causality("P:\n a: send(m)\n b: recv(m)")
 
 
-@pytest.mark.filterwarnings("ignore:P. has no event")
+@pytest.mark.filterwarnings("ignore:incomplete diagram.* has no event")
 def test_order_and_cuts_agree_with_the_transitive_closure():
     for seed in range(scaled(10, 500)):
         rng, events = random.Random(seed), "abcdefgh"
@@ -131,6 +131,7 @@ def test_processes_may_have_bullets_and_peers_parentheses():
 
 
 def test_a_name_before_a_send_warns_if_commas_separate_the_other_events():
-    with pytest.warns(dl.AssumptionWarning, match=r"'b send m1'.*b=send\(m1\)"):
+    sent = pytest.warns(dl.AssumptionWarning, match=r"'b send m1'.*b=send\(m1\)")
+    with pytest.warns(dl.AssumptionWarning, match="'c receive m1'"), sent:
         assert dl.causality("P1: a, b send m1; P2: c receive m1, d").relation("b", "c") == "concurrent"
     assert dl.causality("P1: a, b=send(m1); P2: c (receive m1), d").relation("b", "c") == "before"

@@ -56,7 +56,7 @@ def test_a_skipped_line_that_may_be_an_event_is_reported(tmp_path, capsys):
             dl.History.from_edn(text)
     (tmp_path / "history").write_text(text)
     main([str(tmp_path / "history"), "--no-report"])
-    assert "warning: line 1, column 1" in capsys.readouterr().err
+    assert "warning: incomplete log: line 1, column 1" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

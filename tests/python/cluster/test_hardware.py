@@ -11,7 +11,7 @@ import pytest
 import distlab as dl
 from support.catalogue import IGNORE_WARNINGS, SYSTEMS, Register, cells, loaded, pool, servers, start, stormy
 
-pytestmark = pytest.mark.filterwarnings("ignore:cache hits take no time")
+pytestmark = pytest.mark.filterwarnings("ignore:free hits")
 
 DATACENTER = {"hardware": "datacenter"}
 

@@ -206,5 +206,5 @@ def test_every_other_member_that_gives_a_figure_warns():
 
 
 def test_a_lost_warning_is_noticed(monkeypatch):
-    monkeypatch.setattr(_caveats, "warn", lambda *_: None)
+    monkeypatch.setattr(_caveats, "warn", lambda *_, once: None)
     assert "summary, an entry" in silent_readers(run_with("no costs"), "no costs", with_plots=False)

@@ -17,7 +17,7 @@ import distlab as dl
 from support.platforms import about
 from support.tiers import scaled, slow
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*is in memory:RuntimeWarning")
+pytestmark = pytest.mark.filterwarnings("ignore:free syncs:RuntimeWarning")
 
 SYSTEMS = {
     "raft": partial(dl.Raft, 3),

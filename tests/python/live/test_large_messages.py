@@ -5,7 +5,7 @@ import pytest
 import distlab as dl
 from support.live_probes import result
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*is in memory:RuntimeWarning")
+pytestmark = pytest.mark.filterwarnings("ignore:free syncs:RuntimeWarning")
 
 MB = 1_000_000
 PATIENT = {"election_timeout": ("2s", "4s"), "heartbeat": "500ms", "timeout": "3s"}

@@ -5,7 +5,7 @@ import pytest
 import distlab as dl
 from support.live_probes import request, result
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*is in memory:RuntimeWarning")
+pytestmark = pytest.mark.filterwarnings("ignore:free syncs:RuntimeWarning")
 
 
 class Sleeper(dl.Node):

@@ -9,7 +9,7 @@ import pytest
 import distlab as dl
 
 pytestmark = [
-    pytest.mark.filterwarnings("ignore:.*in memory"),
+    pytest.mark.filterwarnings("ignore:free syncs"),
 ]
 
 

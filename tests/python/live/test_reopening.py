@@ -16,7 +16,7 @@ from support.live_probes import probes, request, result
 from support.paths import ROOT
 from support.tiers import slow
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*is in memory:RuntimeWarning")
+pytestmark = pytest.mark.filterwarnings("ignore:free syncs:RuntimeWarning")
 
 DYNAMO = partial(dl.Dynamo, 3, r=3, w=3, timeout="5s", partitions=8)
 SYSTEMS = {

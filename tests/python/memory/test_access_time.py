@@ -60,7 +60,7 @@ def test_arrays_agree_with_the_printed_formulas(form):
     np.testing.assert_allclose(sum(parts), expected, rtol=1e-9)
 
 
-@pytest.mark.filterwarnings("ignore:p=.* is the page hit rate")
+@pytest.mark.filterwarnings("ignore:misread term.* is the page hit rate")
 @settings(max_examples=scaled(30, 200), deadline=None)
 @given(
     term=st.sampled_from(["h", "t", "m", "n", "p", "S", "dirty_fraction", "h2", "t2", "cache_hit_rate"]),

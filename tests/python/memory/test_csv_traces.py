@@ -7,7 +7,7 @@ import pytest
 import distlab as dl
 
 # test_assumptions.py tests the warnings of doubtful guesses.
-pytestmark = pytest.mark.filterwarnings("ignore:column .* but looks like:RuntimeWarning")
+pytestmark = pytest.mark.filterwarnings("ignore:guessed column.* but looks like:RuntimeWarning")
 
 
 def read(text, **options):

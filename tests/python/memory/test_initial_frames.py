@@ -48,7 +48,7 @@ def test_lifo_replaces_the_top_of_a_stack():
             assert [page for page in step.frames if page is not None] == stack, seed
 
 
-@pytest.mark.filterwarnings("ignore:initial= has no counts")
+@pytest.mark.filterwarnings("ignore:assumed frames")
 def test_a_table_continues_the_native_run_that_leads_to_it():
     for seed in range(scaled(40, 1_000)):
         rng = random.Random(seed)
@@ -75,7 +75,7 @@ def test_a_table_continues_the_native_run_that_leads_to_it():
             assert (whole.faults - rest.faults, whole.compulsory - rest.compulsory) == (len(held), len(held))
 
 
-@pytest.mark.filterwarnings("ignore:initial= has no")
+@pytest.mark.filterwarnings("ignore:assumed frames")
 @pytest.mark.parametrize("scale", [1, 2**40])
 def test_listed_pages_equal_one_reference_to_each_with_every_policy(scale):
     # With this tick, the references that load the pages do not move a clock interrupt.
@@ -96,7 +96,7 @@ def test_listed_pages_equal_one_reference_to_each_with_every_policy(scale):
         assert rest.write_backs.tolist() == whole.write_backs.tolist(), seed
 
 
-@pytest.mark.filterwarnings("ignore:initial= has no count")
+@pytest.mark.filterwarnings("ignore:assumed frames")
 def test_aging_sieve_and_arc_start_from_the_bits_and_times_of_a_table():
     assert victims([4], TANENBAUM[0], "aging", "sieve", "arc", "2q", "s3-fifo") == [2, 2, 1, 3, 3]
 

@@ -36,10 +36,10 @@ def test_a_curve_warns_of_a_tlb_that_the_formula_would_not_assume(form, n):
     ],
 )
 def test_a_distribution_of_numbers_that_look_like_nanoseconds_warns_once(time):
-    with pytest.warns(dl.AssumptionWarning, match="^S: .* seconds") as caught:
+    with pytest.warns(dl.AssumptionWarning, match="^assumed unit: S: .* seconds") as caught:
         Mmu(S=time).copy().replay([0])
     assert len(caught) == 1
-    with pytest.warns(dl.AssumptionWarning, match="^write_back_time: ") as caught:
+    with pytest.warns(dl.AssumptionWarning, match="^assumed unit: write_back_time: ") as caught:
         compare_tlbs(ADDRESSES, [4, 8], swap=Swap(write_back_time=time))
     assert len(caught) == 1
 

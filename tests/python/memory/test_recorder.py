@@ -15,7 +15,7 @@ def accesses(recorder):
     return [("rw"[kind], int(address) - BASE) for kind, address in zip(trace.kinds, trace.addresses, strict=True)]
 
 
-@pytest.mark.filterwarnings("ignore:.*order of memory:distlab.AssumptionWarning")
+@pytest.mark.filterwarnings("ignore:assumed order:distlab.AssumptionWarning")
 @pytest.mark.parametrize("dtype", ["i2", "f8"])
 def test_random_indexes_access_the_cells_whose_values_numpy_returns(dtype):
     for seed in range(300):

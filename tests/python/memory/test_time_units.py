@@ -20,7 +20,9 @@ def test_a_fault_time_that_a_cluster_has_measured_does_not_make_faults_free():
     dsm.run(until="2s")
     latency = np.asarray(load.latency)
     fault_time = latency[latency > 0].mean()
-    with pytest.warns(dl.AssumptionWarning, match=r"^S=0\.00\d+ is shorter than one memory access") as caught:
+    with pytest.warns(
+        dl.AssumptionWarning, match=r"^assumed unit: S=0\.00\d+ is shorter than one memory access"
+    ) as caught:
         assert emat(**FAULTS, S=fault_time) < 101
     advised = re.search("as in S='(.*)'", str(caught[0].message))[1]
     assert emat(**FAULTS, S=advised) == pytest.approx(100 + 0.001 * fault_time * 1e9, rel=0.01)
@@ -49,7 +51,9 @@ IMPOSSIBLE = [
 
 @pytest.mark.parametrize(("name", "call"), IMPOSSIBLE)
 def test_a_time_that_no_machine_has_gives_one_warning(name, call):
-    with pytest.warns(dl.AssumptionWarning, match=rf"^{name}=\S+ is shorter than .*, as in {name}='") as caught:
+    with pytest.warns(
+        dl.AssumptionWarning, match=rf"^assumed unit: {name}=\S+ is shorter than .*, as in {name}='"
+    ) as caught:
         call()
     assert len(caught) == 1
 

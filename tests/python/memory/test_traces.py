@@ -398,7 +398,7 @@ def test_valgrind_messages_are_skipped() -> None:
 # --- tables and records ---
 
 
-@pytest.mark.filterwarnings("ignore:column .* is ignored:RuntimeWarning")
+@pytest.mark.filterwarnings("ignore:guessed column.* is ignored:RuntimeWarning")
 def test_tables_give_addresses_kinds_and_sizes(tmp_path: Path) -> None:
     text = 'time;where;"what is done"\n1;0x10;R\n2;17;w\n3;"0xFFF";2\n'
     read = lambda **options: dl.memory.read_csv(io.StringIO(text), delimiter=";", **options)  # noqa: E731

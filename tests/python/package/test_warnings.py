@@ -23,15 +23,14 @@ def issued(call):
     return caught
 
 
-def test_one_call_gives_one_warning_with_all_reasons_at_the_callers_line():
+def test_one_call_gives_a_warning_for_each_reason_at_the_callers_line():
     def create():
         dl.Transactions(deadlock="wait-die", backoff="1s", disk=dl.Disk(speed="1MB/s"))
 
-    (warning,) = issued(create)
-    assert warning.category is dl.NoEffectWarning
-    assert (warning.filename, warning.lineno) == (__file__, create.__code__.co_firstlineno + 1)
-    subjects = [line.partition("=")[0] for line in str(warning.message).splitlines()]
-    assert subjects == ["Disk(speed", "deadlock", "backoff"]
+    caught, line = issued(create), create.__code__.co_firstlineno + 1
+    assert {(own.category, own.filename, own.lineno) for own in caught} == {(dl.NoEffectWarning, __file__, line)}
+    subjects = [str(warning.message).partition("=")[0] for warning in caught]
+    assert subjects == ["idle disk: Disk(speed", "idle option: deadlock", "idle option: backoff"]
 
 
 def test_a_callback_gets_its_own_warning_at_once():
@@ -43,7 +42,7 @@ def test_a_callback_gets_its_own_warning_at_once():
 
 def test_a_scope_has_each_subject_once_and_copies_of_a_cluster_inherit_it():
     def count(scope, subject="a"):
-        return len(issued(lambda: warn(dl.AssumptionWarning, "text", once=(scope, subject))))
+        return len(issued(lambda: warn(dl.AssumptionWarning, "a kind", "text", once=(scope, subject))))
 
     class Parent: ...
 
@@ -88,7 +87,7 @@ def order(drink="water", steep="3s", ice=False, hot=False):
 
 def test_one_declaration_gives_the_message_and_the_docstring():
     (warning,) = issued(lambda: order("milk", "1s"))
-    assert str(warning.message) == 'steep= has no effect without drink="green_tea" or drink="tea"'
+    assert str(warning.message) == 'idle option: steep= has no effect without drink="green_tea" or drink="tea"'
     assert 'The time.\n    ``steep`` has no effect without ``drink="green_tea"`` or ``drink="tea"``.\n' in order.__doc__
     with pytest.raises(dl.ParameterError, match="ice: .* is not allowed with hot="):
         order(ice=True, hot=True)
@@ -134,7 +133,7 @@ IDLE = [
 @pytest.mark.parametrize(("call", "documented", "option", "needed"), IDLE, ids=[min(case[2]) for case in IDLE])
 def test_an_option_warns_until_it_has_what_its_docstring_names(call, documented, option, needed):
     (warning,) = issued(lambda: call(**option))
-    name, condition = str(warning.message).partition(". ")[0].split("= has no effect ")
+    name, condition = str(warning.message).removeprefix("idle option: ").partition(". ")[0].split("= has no effect ")
     assert {name} == option.keys()
     assert condition in " ".join(inspect.getdoc(documented).replace("`", "").split())
     assert issued(lambda: call(**option, **needed)) == []
@@ -162,7 +161,7 @@ def test_a_doubt_of_a_figure_is_a_caveat_that_a_sweep_can_collect():
 def test_recoveries_warn_unless_a_node_can_crash_or_is_down():
     (warning,) = issued(lambda: explored(faults=dl.Budget(recoveries=1)))
     assert warning.category is dl.NoEffectWarning
-    assert str(warning.message) == "recoveries= has no effect without crashes=, unless a node is down"
+    assert str(warning.message) == "idle option: recoveries= has no effect without crashes=, unless a node is down"
     assert "``recoveries`` has no effect without ``crashes=``" in dl.Budget.__doc__
     assert issued(lambda: explored(faults=dl.Budget(crashes=1, recoveries=1))) == []
     assert issued(lambda: explored(faults=dl.Budget(recoveries=0))) == []

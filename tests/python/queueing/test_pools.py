@@ -43,7 +43,7 @@ def labels(ax):
             {"work": UNEVEN, "workers": 3, "capacity": 2},
             700,
             "M/M/2/2",
-            marks=pytest.mark.filterwarnings("ignore:workers= has no effect above capacity="),
+            marks=pytest.mark.filterwarnings("ignore:idle option. workers="),
         ),
         ({"work": {"s0": "5ms", "*": dl.Exponential("20ms")}, "weights": [5, 1, 1, 0]}, 150, "M/D/1 and M/M/1"),
         ({"work": {"s0": dl.Exponential("40ms"), "*": dl.Exponential("5ms")}, "capacity": 3}, 300, "M/M/1/3"),

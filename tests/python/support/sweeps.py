@@ -75,3 +75,18 @@ def without_effect_ignored(x, seed):
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", dl.NoEffectWarning)
         return without_effect(x, seed)
+
+
+def two_kinds(seed):
+    dl.Berkeley.average([0, 60, 1200, 1260 + seed], gamma="2min")
+    if seed % 2:
+        dl.Raft(3).slow(f"n{seed % 3}", factor=2)
+    return seed
+
+
+def small_raft(seed):
+    return dl.Raft(3, seed=seed)
+
+
+def averages(cluster):
+    dl.Berkeley.average([0, 60, 1200, 1260 + cluster.seed], gamma="2min")

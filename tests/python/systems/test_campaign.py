@@ -47,8 +47,8 @@ def run_of(name, strategy, seed):
         return None
 
 
-@pytest.mark.filterwarnings("ignore:the swarm is vacuous")  # the evidence of all runs together is checked
-@pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
+@pytest.mark.filterwarnings("ignore:nothing tested")  # the evidence of all runs together is checked
+@pytest.mark.filterwarnings("ignore:early retries:RuntimeWarning")
 @pytest.mark.parametrize(("name", "strategy"), PAIRS)
 def test_a_system_survives_a_strategy(name, strategy):
     runs, unknown, evidence = 0, 0, Evidence()

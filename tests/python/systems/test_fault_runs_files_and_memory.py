@@ -46,7 +46,7 @@ def test_a_memory_without_retries_is_not_given_message_loss():
     ("options", "parameter"),
     [({"until": "1s"}, "rate"), ({"rate": 10}, "until"), ({"rate": 10, "limit": 5, "think": "1ms"}, "think")],
 )
-@pytest.mark.filterwarnings("ignore:think= has no effect")
+@pytest.mark.filterwarnings("ignore:idle option. think=")
 def test_critical_sections_need_a_rate_and_an_end(options, parameter):
     with pytest.raises(dl.ParameterError) as refused:
         dl.Dsm().workload(locked=True, **options)

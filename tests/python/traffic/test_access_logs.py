@@ -497,7 +497,7 @@ def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(famil
             at = rng.randrange(len(damaged) + 1)
             damaged[at : at + rng.choice([0, 1, 12])] = rng.choice(JUNK)
         with warnings.catch_warnings():
-            warnings.filterwarnings("ignore", "the ", RuntimeWarning)
+            warnings.filterwarnings("ignore", "[a-z ]+: the ", RuntimeWarning)
             try:
                 trace = read(bytes(damaged))
             except dl.ParameterError:

@@ -9,7 +9,7 @@ import distlab as dl
 from support.contended_logs import INSTANT, POSTGRES_CPU_SECONDS, log_of, postgres_log, served
 from support.tiers import scaled
 
-pytestmark = pytest.mark.filterwarnings("ignore:the mean of this work")
+pytestmark = pytest.mark.filterwarnings("ignore:uncertain work. the mean")
 
 
 @pytest.mark.parametrize("seed", range(scaled(5, 200)))

@@ -215,7 +215,7 @@ def test_quoted_cells_may_span_blocks_with_any_delimiter():
 
 
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:the :RuntimeWarning")
+@pytest.mark.filterwarnings("ignore:[a-z ]+. the :RuntimeWarning")
 def test_damaged_formats_and_logs_are_read_or_refused():
     def damaged(text):
         for _ in range(rng.randrange(4)):

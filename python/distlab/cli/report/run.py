@@ -84,9 +84,9 @@ def write_test_report(
     if focus is not None:
         time = float(np.fmax(operations.invoked[focus], operations.completed[focus]))
     elif "stats" not in results:
-        focus, time = len(operations) - 1 if len(operations) else None, cluster.now
+        focus, time = len(operations) - 1 if len(operations) else None, cluster._now
     listed, part = operations.around(focus), excerpt(trace, time)
-    faults = fault_intervals(part, cluster.now, detailed=True)
+    faults = fault_intervals(part, cluster._now, detailed=True)
     total = len(trace) + trace.dropped
     if verdict is None:
         verdict = workload_verdict(results, lambda: cluster.history)

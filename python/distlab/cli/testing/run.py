@@ -53,7 +53,7 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
         except KeyboardInterrupt as error:
             if test.cluster is None:
                 raise
-            reason = f"The test was interrupted after {test.cluster.now:.1f} s, so its history was not checked."
+            reason = f"The test was interrupted after {test.cluster._now:.1f} s, so its history was not checked."
             interrupt, results = error, {"valid": "unknown", "reason": reason, "seed": seed}
         if settings.servers is not None:
             results |= {name: settings.given[name] for name in ("server", "client")}

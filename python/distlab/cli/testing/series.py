@@ -36,7 +36,7 @@ def run_tests(settings: Settings) -> Generator[Outcome, None, None]:
     series = _Series(settings)
     try:
         with Runner(settings.seeds) as runner:
-            for _, outcome in runner.in_order(series, None if _uses_workers(settings) else HERE):
+            for _, outcome, _ in runner.in_order(series, None if _uses_workers(settings) else HERE):
                 yield outcome
                 del series.folders[outcome.seed]
                 series.awaited += 1

@@ -60,6 +60,7 @@ def ended_by_defaults(kind: str, *effects: str) -> Callable[[_Method], _Method]:
             if is_idle:
                 warn(
                     NoEffectWarning,
+                    "idle repair",
                     f"{name}() has no effect: it ends a fault, but none came before. To inject one, give {needed}",
                 )
             return found

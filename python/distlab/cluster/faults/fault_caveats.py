@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import math
-import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from traceback import walk_stack
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, cast
 
 import numpy as np
@@ -21,7 +20,10 @@ from .fault_spans import HEALED, Span, covered_share, ends, fault_parts, fault_s
 if TYPE_CHECKING:
     from .plan import Plan
 
-__all__ = ["FaultCaveats"]
+__all__ = ["IS_SEARCHED", "FaultCaveats"]
+
+IS_SEARCHED = ContextVar("is_searched", default=False)
+"""Whether a search is creating a cluster."""
 
 _MAX_COMPARED = 500
 """The number of latest faults with a duration that a new one is compared with when it is given."""
@@ -72,8 +74,7 @@ class FaultCaveats(ClusterInterface):
 
     def _is_searched(self) -> bool:
         """Return whether a search runs this cluster or is creating it, so that its figures are never read."""
-        modules = (str(frame.f_globals.get("__name__")) for frame, _ in walk_stack(sys._getframe()))
-        return self._swarm.is_in_fault_run or any(name.startswith("distlab.experiments.swarms.") for name in modules)
+        return self._swarm.is_in_fault_run or IS_SEARCHED.get()
 
     # -- recording ------------------------------------------------------------------------------------
 

@@ -190,7 +190,7 @@ class FaultEffects(FaultCaveats, WarningScope):
         if options and (uses.no_writes or ("speed" in options and not uses.has_disk_work)):
             idle_speed = 'Disk(speed=...) has no effect: no node transfers bytes to its disk. Set sync="1ms" instead'
             idle_disk = f"disk= has no effect on any node: {uses.no_writes}. Leave it out"
-            warn(NoEffectWarning, idle_disk if uses.no_writes else idle_speed)
+            warn(NoEffectWarning, "idle disk", idle_disk if uses.no_writes else idle_speed)
 
     # -- faults ---------------------------------------------------------------------------------------
 
@@ -199,7 +199,7 @@ class FaultEffects(FaultCaveats, WarningScope):
         roles = set()
         self._check_extra_times(faults)
         for (problem, advice), nodes in self._idle_faults(faults, everywhere=False).items():
-            warn(NoEffectWarning, f"{problem} on {_some(nodes)}: {advice}")
+            warn(NoEffectWarning, "idle fault", f"{problem} on {_some(nodes)}: {advice}")
         for at, fault in () if QUIET.get() else faults:
             if not all(map(self._world.has_node, named(fault))):
                 roles.add(round(at * units.SECOND))
@@ -222,7 +222,7 @@ class FaultEffects(FaultCaveats, WarningScope):
             )
         else:
             self._report_dropped(plan)
-        warn(NoEffectWarning, *(f"nemesis: {reason}" for reason in idle))
+        warn(NoEffectWarning, "idle hazard", *(f"nemesis: {reason}" for reason in idle))
 
     def _has_workers(self, node: str) -> bool:
         """Return whether a node serves requests with workers, apart from the processor that handles its messages."""
@@ -232,7 +232,7 @@ class FaultEffects(FaultCaveats, WarningScope):
         """Warn about a slowdown that is easily taken for longer work, but makes a server's processor the bottleneck."""
         slowdowns = (fields for kind, fields in (fault_parts(fault) for _, fault in faults) if kind == "slow")
         if any(fields.get("extra") and self._has_workers(fields["node"]) for fields in slowdowns):
-            warn(AssumptionWarning, _EXTRA_OF_A_POOL, once=(self, "extra"))
+            warn(AssumptionWarning, "time per message", _EXTRA_OF_A_POOL, once=(self, "extra"))
 
     def _idle_faults(
         self, faults: Sequence[tuple[float, Fault]], *, everywhere: bool
@@ -340,7 +340,7 @@ class FaultEffects(FaultCaveats, WarningScope):
                 latest[node] = fault
             elif time_ns in times_ns and (kind in ("pause", "isolate") or (kind == "slow" and _is_onset(kind, fields))):
                 message = f"{kind} has hit {node} twice, since that node has kept its role. Name the nodes instead"
-                warn(NoEffectWarning, message, once=(self, f"{kind} of {node} twice"))
+                warn(NoEffectWarning, "repeated fault", message, once=(self, f"{kind} of {node} twice"))
 
     def _check_roles(self) -> None:
         """Warn about the faults that have missed because no node had their role, as the trace tells."""
@@ -360,7 +360,7 @@ class FaultEffects(FaultCaveats, WarningScope):
             fault, cause = f"fault on {role!r}", "no node had that role then. Inject it later, or name a node"
             if role == "on the other side":  # see roles.rs
                 fault, cause = "partition", "its roles left all its nodes in one group"
-            warn(NoEffectWarning, f"the {fault} at {first:g} s had no effect: {cause}")
+            warn(NoEffectWarning, "vacant role", f"the {fault} at {first:g} s had no effect: {cause}")
 
 
 def _is_onset(kind: str, fields: Mapping[str, Any]) -> bool:

@@ -890,7 +890,8 @@ class Schedule(FaultVerbs):
             due = units.seconds(self._time_ns)
             warn(
                 NoEffectWarning,
-                f"the faults at {due:g} s have not happened yet: run_for() has ended at {cluster.now:g} s",
+                "pending faults",
+                f"the faults at {due:g} s have not happened yet: run_for() has ended at {cluster._now:g} s",
             )
         return cluster
 

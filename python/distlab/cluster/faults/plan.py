@@ -28,6 +28,7 @@ from ...errors import (
     warn,
 )
 from ...errors._tla import advises_on_tla
+from ...errors._warn import one_call
 from ...units import Duration
 from ._durations import in_nanoseconds
 from .crash_points import chosen_restarts, is_crash_point, is_in_handler, without_point
@@ -283,9 +284,13 @@ class Plan(Savable, list[tuple[float, Any]]):
         if unused := [name for name in self._variations if name not in (of_nodes if own == OF_DISKS else own)]:
             owners = "nodes in Python" if unused[0] in of_nodes else "Hosts"
             problem = f"the plan's variations have no effect, since only {owners} have them"
-            warn(NoEffectWarning, f"{problem}: {', '.join(unused)}")
+            warn(NoEffectWarning, "idle variation", f"{problem}: {', '.join(unused)}")
         elif WRITE_BACK in self._variations and not write_back_parts(cluster._whole):
-            warn(NoEffectWarning, f"the variation {WRITE_BACK!r} needs a Disk(fsync=False) without a sync time")
+            warn(
+                NoEffectWarning,
+                "idle variation",
+                f"the variation {WRITE_BACK!r} needs a Disk(fsync=False) without a sync time",
+            )
 
     @property
     def _brief_variations(self) -> list[str] | dict[str, int]:
@@ -420,6 +425,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     # -- applying, saving and shrinking ---------------------------------------------------------------
 
+    @one_call
     def apply(self, cluster: _Cluster) -> _Cluster:
         """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
 
@@ -451,13 +457,17 @@ class Plan(Savable, list[tuple[float, Any]]):
         """
         if not hasattr(cluster, "_plan_faults"):
             raise ParameterTypeError("cluster", cluster, "a cluster")
-        begin = min((at for at, _ in self), default=cluster.now)
+        begin = min((at for at, _ in self), default=cluster._now)
         if cluster._is_too_late(_ns(begin)):
-            allowed = f"a plan that begins at the current time ({cluster.now:g} s) or later; shift it with Plan.later"
+            allowed = f"a plan that begins at the current time ({cluster._now:g} s) or later; shift it with Plan.later"
             raise ParameterError("plan", f"begins at {begin:g} s", allowed)
         plan = self
         if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
-            warn(RuntimeWarning, f"only the faults are applied: the schedule needs {', '.join(missing)}")
+            warn(
+                RuntimeWarning,
+                "unused schedule",
+                f"only the faults are applied: the schedule needs {', '.join(missing)}",
+            )
             plan = _as_is(self)._varied(self._variations)
         cluster._plan_faults(applied := planned(plan))
         if applied is plan:  # and not a candidate of shrinking

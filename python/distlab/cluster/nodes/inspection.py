@@ -23,6 +23,7 @@ from ..._usercode.shared_lists import may_name, parsed
 from ..._usercode.walker import attributes_of, functions_of, names_in, nested_code
 from ..._usercode.watchdog import time_limit
 from ...errors import HandlerError, ParameterTypeError, is_new, warn
+from ...errors._warn import Place
 from .node import Node
 
 __all__ = [
@@ -102,9 +103,10 @@ def _warn_if_nondeterministic(owner: type, function: FunctionType) -> None:
                     instead = "cx.choose, cx.chance or a range in cx.arm" if is_random else "cx.now"
                     warn(
                         RuntimeWarning,
+                        "nondeterministic handler",
                         f"{owner.__name__}.{function.__name__} calls {name}.{attribute}: the same seed may give "
                         f"a different run, and a failure may not replay. Use {instead}",
-                        at=(function.__code__.co_filename, call.lineno),
+                        at=Place.within(function, call.lineno),
                     )
                     return
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeV
 
 from ... import units
 from ...errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
+from ...errors._warn import OneCall
 from ...errors.vacuous import quietly
 from ..faults.plan import Plan, brief, from_core
 from .repeating import repetition
@@ -141,7 +142,7 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
             raise ParameterTypeError("self", self, allowed)
         if self._journal.is_recording:
             return method(self, *arguments, **options)
-        with self._written(method.__name__, arguments, options):
+        with OneCall(), self._written(method.__name__, arguments, options):
             return method(self, *arguments, **options)
 
     return calls

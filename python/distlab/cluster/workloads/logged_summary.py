@@ -69,6 +69,7 @@ def _check_covered(load: Load, last_request_ns: int) -> None:
     if (now := load._cluster._world.now) < last_request_ns:
         warn(
             AssumptionWarning,
+            "different periods",
             f"the model has run for {units.seconds(now):g} s, but the log has requests until "
             f"{units.seconds(last_request_ns):g} s, so their figures are of different periods. Run it further, or give "
             "start and end",

@@ -576,7 +576,7 @@ class Load:
         """
         columns = self._compact_columns()
         warm = self._cluster._warm_time(self.number)
-        latency = Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times(), warm)
+        latency = Latency(columns["latency"], columns)._as_of(self._cluster._now, self._change_times(), warm)
         return latency._reporting(scope_of(self._cluster), self._run_caveats())
 
     @property
@@ -845,7 +845,7 @@ class Load:
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the latencies over time, with faults and a changing rate: :func:`distlab.plot.latency_series`."""
         run = self._cluster
-        usual = {"faults": _deferred.plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
+        usual = {"faults": _deferred.plot.fault_intervals(run, run._now, detailed=True), "seed": run.seed}
         return _deferred.plot.latency_series(self, ax, **{**usual, **options})
 
     if not TYPE_CHECKING:

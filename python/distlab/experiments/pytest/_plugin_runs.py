@@ -54,6 +54,8 @@ class Run:
     search: SeededSearch | None = None
     """The search to which the calls of ``endure`` belong. A repeated run has none."""
     explanation: Explanation = field(default_factory=lambda: Explanation(RunLog()))
+    filters: Sequence[Any] = ()
+    """The filters of warnings that pytest has set for the test."""
     watcher: Watcher = field(default_factory=Watcher)
     reports: list[pytest.TestReport] = field(default_factory=list)
     """The reports of the three phases and of the subtests."""
@@ -130,6 +132,7 @@ class Runner:
         log = current_log() or RunLog()
         log.is_debugged, log.search, can_rerun = run.is_debugged, run.search, run.skip is not Skip.NONE
         log.explanation = run.explanation = Explanation(log, list(run.lines), is_seeded=True, can_rerun=can_rerun)
+        run.filters = list(warnings.filters)
         with warnings.catch_warnings(record=True) as caught, log.skipping(run.skip):
             yield
         run.is_vacuous = any(issubclass(it.category, VacuousWarning) for it in caught)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 import warnings
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, pairwise
 from typing import TYPE_CHECKING
@@ -21,7 +22,7 @@ from ._plugin_cache import FailedSeeds
 from ._plugin_items import Copies, Spares
 from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
 from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
-from ._plugin_story import attach, prepend
+from ._plugin_story import attach, place_of, prepend
 from ._seeded_search import SeededSearch
 from ._shown_run import MAX_SECONDS
 from .artifacts import save_artifacts
@@ -77,7 +78,7 @@ class SeededTests:
             return self._runner.current.seed
         if run_count(item) > 1:
             advice = "it requests dl_seed while it runs; mark it with @pytest.mark.distlab to run it with more"
-            warn(pytest.PytestWarning, f"{item.name} runs with only one seed, because {advice}")
+            warn(pytest.PytestWarning, "single seed", f"{item.name} runs with only one seed, because {advice}")
         item.stash[LATE_SEED] = next(seeds(item, 1))
         return item.stash[LATE_SEED]
 
@@ -285,17 +286,24 @@ class _Shrinker:
 
 
 def _report_untried(run: Run, search: SeededSearch) -> None:
-    """Add what was not tried to the report of a pass. No filter turns its warning into an error, since no test runs."""
-    item = run.item
+    """Add what was not tried to the report of a pass."""
     for untried, gaps in search.reports():
         for report in run.phases if run.has_passed else ():
             if report.when == "call" and untried:
                 report.sections.append(("distlab: not tried", untried))
         if gaps and run.has_passed:
-            text, line = VacuousWarning(f"the test passed, but {gaps}"), (item.location[1] or 0) + 1
-            warning = warnings.WarningMessage(text, VacuousWarning, str(item.path), line)
-            recorded = {"warning_message": warning, "when": "runtest", "nodeid": item.nodeid, "location": None}
-            item.ihook.pytest_warning_recorded.call_historic(kwargs=recorded)
+            _warn_of_pass(run, gaps)
+
+
+def _warn_of_pass(run: Run, gaps: Sequence[str]) -> None:
+    """Warn under the filters of a test that has ended. None makes it an error, since no seed has failed."""
+    item, texts = run.item, [f"the test passed, but {gap}" for gap in gaps]
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.filters = list(run.filters)
+        warn(VacuousWarning, "unproven pass", *texts, at=place_of(item), may_raise=False)
+    for warning in caught:
+        recorded = {"warning_message": warning, "when": "runtest", "nodeid": item.nodeid, "location": None}
+        item.ihook.pytest_warning_recorded.call_historic(kwargs=recorded)
 
 
 def _is_hypothesis(item: pytest.Item) -> bool:

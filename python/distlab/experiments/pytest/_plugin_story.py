@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import traceback
-import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from types import TracebackType
@@ -15,6 +14,7 @@ from ..._usercode.hidden_runs import RunLog, Skip
 from ..._usercode.quitting import is_quit
 from ..._usercode.tracebacks import frames_of, headline, stack_lines
 from ...cluster.faults.watching import watching
+from ...errors._warn import Place, warn
 from ..stories.host_reports import is_hosts, steps_first
 from ._plugin_seeds import name_from
 from ._shown_run import can_repeat, repeat, show, watcher_of
@@ -67,7 +67,7 @@ class Explanation:
     def _debug(self, item: pytest.Item, call: pytest.CallInfo[None]) -> None:
         """Stop at the skipped breakpoints of a test without a story, or say why that is not possible."""
         if Skip.CANDIDATE not in self.log.skipped:
-            warnings.showwarning(pytest.PytestWarning(SKIPPED), pytest.PytestWarning, str(item.path), 0)
+            warn(pytest.PytestWarning, "skipped breakpoint", SKIPPED, at=place_of(item), may_raise=False)
         elif not self.can_rerun and self.log.endured is not None:
             self.log.skipped.clear()
             _captured(item, call, lambda: repeat(self.log, has_stopped_at_start=True))
@@ -107,6 +107,11 @@ class Explanation:
                 self.lines += watcher.replay_remarks()
                 name = name_from(item.config.rootpath, item)
                 self.lines += save_artifacts(item.config, name, watcher, [*self.lines, *text], failure.replay)
+
+
+def place_of(item: pytest.Item) -> Place:
+    """Return the first line of a test, for a warning about all of it."""
+    return Place(str(item.path), (item.location[1] or 0) + 1, getattr(getattr(item, "module", None), "__name__", ""))
 
 
 def _asserted(log: RunLog, error: BaseException) -> Failure | None:

@@ -86,12 +86,12 @@ class SeededSearch:
             self._sums[key][1].add(tried)
         self._sums.setdefault(key, (search, tried, Counter()))[2][drawn.strategy] += 1
 
-    def reports(self) -> Iterator[tuple[str, str]]:
+    def reports(self) -> Iterator[tuple[str, list[str]]]:
         """End the search. Yield each list of what was not tried, with the omissions that need a warning."""
         _lines.release()
         for search, tried, strategies in self._sums.values():
             report = Report(tried, search.within, search.beyond)
-            yield report.untried()._text(), "; ".join(report.gaps(strategies, search.scales.is_fixed))
+            yield report.untried()._text(), list(report.gaps(strategies, search.scales.is_fixed))
 
 
 def _copier(cluster: Cluster) -> Make | None:

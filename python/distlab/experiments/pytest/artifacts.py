@@ -193,5 +193,5 @@ def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
     with repetition(lambda: cluster._run_record().again(cluster._view.event_count - MAX_EVENTS)) as again:
         again.watch(False)
-        until, title = max(cluster.now, again.now), path.parent.name
+        until, title = max(cluster._now, again._now), path.parent.name
         _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)

@@ -78,7 +78,7 @@ def steps_first(story: Story) -> list[str]:
 
 def _end_ns(hosts: Hosts, error: BaseException | None) -> int:
     is_own = isinstance(error, ConsistencyViolation) and error.seed == hosts.seed
-    return _ns(cast("ConsistencyViolation", error).verdict._time(hosts.now)) if is_own else hosts._view.now_ns
+    return _ns(cast("ConsistencyViolation", error).verdict._time(hosts._now)) if is_own else hosts._view.now_ns
 
 
 def _recorded_story(hosts: Hosts, error: BaseException | None) -> Story:

@@ -85,7 +85,7 @@ class Placement:
     def _here(self, until: Callable[[], bool]) -> Iterator[Tally]:
         """Make runs on this thread. From the first cluster without Python nodes on, threads make all of them."""
         search, runner = self._search, self._runner
-        for runs, (cluster, chosen, tally) in runner.in_order(_OnThisThread(search), HERE):
+        for runs, (cluster, chosen, tally), _ in runner.in_order(_OnThisThread(search), HERE):
             if tally is None:
                 runner.put_back(runs)
                 yield from _InThreads(search, runner, cluster, chosen).tallies()
@@ -116,7 +116,7 @@ class Placement:
         if not is_forked:
             speculation.control = control, self._fingerprints, snapshot.outline() if snapshot else None
         with closing(runner.in_order(_InWorkers(speculation))) as batches:
-            for number, (runs, result) in enumerate(batches):
+            for number, (runs, result, _) in enumerate(batches):
                 is_lost = isinstance(result, WorkerDied) and (snapshot is not None or runs.start == control + 1)
                 if is_lost or isinstance(result, Declined):
                     runner.put_back(runs)
@@ -151,7 +151,7 @@ class _InThreads(Work):
         self._has_error = False
 
     def tallies(self) -> Iterator[Tally]:
-        for runs, outcome in self._runner.in_order(self):
+        for runs, outcome, _ in self._runner.in_order(self):
             if isinstance(outcome, Exception):
                 raise outcome
             yield self._search.tally(outcome, self._begun.pop(runs.start)[1].strategy)

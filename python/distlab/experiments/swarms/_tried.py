@@ -96,7 +96,7 @@ class Tried:
         tried.nodes, tried.failed = dict.fromkeys(cluster.nodes), activity["failed"]
         tried.link_ends = len(cluster._link_ends())
         tried._add_timers(cluster, activity["timers"], strategy, objects)
-        tried.events_per_second = metrics["events"] / max(cluster.now, 1.0)
+        tried.events_per_second = metrics["events"] / max(cluster._now, 1.0)
         tried.hazards = {hazard for hazard in tolerance.hazards if isinstance(hazard, str)} - only_on_request(cluster)
         tried.hazards.update(["lie"] * tolerance.liars)
         for _, target, has_hit in activity["aimed"]:

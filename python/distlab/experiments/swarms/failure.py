@@ -28,6 +28,7 @@ from ...cluster.faults.plan import Plan, _ns, brief
 from ...cluster.options import TraceLevel
 from ...cluster.replay.repeating import TRACE_LEVEL, repetition
 from ...errors import ConsistencyViolation, InvariantViolation
+from ...errors._warn import one_call
 from ...errors.runs import property_title
 from ...units import Duration
 from ..services.rules import RULES, rules_of
@@ -122,6 +123,7 @@ class Failure(Savable):
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
 
+    @one_call
     def shrink(
         self, *, time_limit: Duration | None = None, progress: bool = False, faults_only: bool = False
     ) -> Failure:
@@ -199,6 +201,7 @@ class Failure(Savable):
         """
         return self._told(max_steps)[0]
 
+    @one_call
     def _told(self, max_steps: int | None = None) -> tuple[Story, Excerpt | None]:
         """Return the story, and the part of its run that a sequence diagram shows; None if it was not repeated."""
         from .storytelling import story_of, story_of_hosts  # a search does not wait for this import
@@ -234,6 +237,7 @@ class Failure(Savable):
         image = _deferred.failure_plots.image_html(excerpt) if excerpt is not None and self.is_shrunk else ""
         return _deferred.widgets.story_html(story, image)
 
+    @one_call
     def _shrunk_exception(self, seconds: float = SHRINK_SECONDS) -> Exception:
         """Return the exception of the shrunk run, with its replay code in the message or in a note."""
         shrunk, error, log = self, self._stopped, current_log()

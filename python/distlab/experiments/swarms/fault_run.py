@@ -187,7 +187,8 @@ def endure(
     gaps = Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=has_check)
     if given is not None and not given.after_repair[0]:  # shrinking has left only the requests that it needs
         gaps = None
-    warn(VacuousWarning, *(f"endure passed, but {text}" for text in unproven), gaps and f"endure is vacuous: {gaps}")
+    warn(VacuousWarning, "unproven pass", *(f"endure passed, but {text}" for text in unproven))
+    warn(VacuousWarning, "nothing tested", gaps and f"endure is vacuous: {gaps}")
     return cluster
 
 
@@ -282,7 +283,7 @@ def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Sel
     for checked in (*cluster._named_parts().values(), cluster):
         _validate(units.instance(checked.tolerance, "tolerance", Tolerance))
     if healed < cluster._view.now_ns:
-        allowed = f"a time that is not in the past (now is {cluster.now:g} s)"
+        allowed = f"a time that is not in the past (now is {cluster._now:g} s)"
         raise ParameterError("until", units.seconds(healed), allowed)
     with units.called("invariants", "check_invariants"):
         return cluster._named_invariants(invariants)
@@ -342,7 +343,7 @@ def run_plan(
 
 
 def _start_full_load(cluster: Cluster) -> None:
-    cluster._start_fault_workload(cluster.now, units.seconds(cluster._view.now_ns + LOAD_AFTER_REPAIR))
+    cluster._start_fault_workload(cluster._now, units.seconds(cluster._view.now_ns + LOAD_AFTER_REPAIR))
 
 
 def _awaiting(cluster: Cluster, predicates: Any, criteria: dict[str, Any]) -> AbstractContextManager[object]:
@@ -487,7 +488,7 @@ def _converges_under_load(cluster: Cluster, criteria: dict[str, Any]) -> bool:
     fork, criteria = cluster.fork(), _from_now(cluster, criteria)
     fork.watch(False)  # the user's invariants do not expect these requests
     for part in map(fork._named_parts().__getitem__, backends):
-        part._start_fault_workload(fork.now, units.seconds(criteria["quiet"]))
+        part._start_fault_workload(fork._now, units.seconds(criteria["quiet"]))
     run = fork._driver.begin_fault_run([], criteria)
     run.allow_unanswered()
 

@@ -35,7 +35,7 @@ def _holds(outcome: Outcome, name: str, ops: Sequence[Mapping[str, Any]]) -> boo
         criteria = prepare(control, run.healed, False)
         later = [op for op in ops if op["id"] >= control._view.operation_count()]
         steps = [(units.seconds(op["called_ns"]), {"call": {"node": op["node"], "call": op["call"]}}) for op in later]
-        EventSchedule(steps, units.seconds(criteria["deadline"]) + outcome.cluster.now, ["requests"])._begin(control)
+        EventSchedule(steps, units.seconds(criteria["deadline"]) + outcome.cluster._now, ["requests"])._begin(control)
         with awaiting(control, {name: run.eventually[name]}, criteria):
             pass
         return True

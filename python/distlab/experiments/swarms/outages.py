@@ -86,7 +86,7 @@ def outages_of(cluster: Cluster, plan: Plan) -> Iterator[tuple[str, float, bool]
     """Yield the target and the length of each outage of a run, and whether updates were sent in it and all failed."""
     ops = cluster._view.outcomes()
     for begin, end, fault in plan.episodes:
-        if end <= cluster.now and isinstance(fault, dict) and (targets := _cut_off(fault, cluster.nodes)):
+        if end <= cluster._now and isinstance(fault, dict) and (targets := _cut_off(fault, cluster.nodes)):
             is_stalled = False
             for op in np.flatnonzero((ops["called_ns"] >= _ns(begin)) & (ops["called_ns"] < _ns(end))):
                 if cluster._view.operation(int(op))["kind"] != "read":

@@ -22,6 +22,7 @@ from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterTypeError, VacuousWarning, warn
+from ...errors._warn import one_call
 from ...errors.runs import property_title
 from ...units import Duration
 from .failure import Failure, Run
@@ -107,6 +108,7 @@ def _failure_cells(promise: Promise) -> tuple[str, str]:
     return (property_title(promise.failure.broken), ", ".join(faults) or "none")
 
 
+@one_call
 def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", progress: bool = False) -> Promises:
     """Test that systems tolerate the faults of their fault model, and that they break just beyond it.
 
@@ -143,11 +145,11 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
                 system, system._traits.breaking_point or Limit(), count, nanoseconds(until, "until")
             )
             found.promises.append(promise)
-            if reason := tolerated.vacuous or (tolerated.ok is None and "the consistency checker gave up"):
+            if reason := tolerated.vacuous or (tolerated._ok is None and "the consistency checker gave up"):
                 found.undecided[promise.system] = reason
             done()
     if found.vacuous:
-        warn(VacuousWarning, f"some fault models were not tested: {found.vacuous}")
+        warn(VacuousWarning, "nothing tested", f"some fault models were not tested: {found.vacuous}")
     return found
 
 

@@ -17,13 +17,16 @@ from ..._usercode.quitting import raise_if_quit
 from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
 from ...checkers.verdict import Verdict
 from ...cluster import Cluster
+from ...cluster.faults.fault_caveats import IS_SEARCHED
 from ...cluster.faults.plan import Plan
 from ...cluster.invariants import Invariants
 from ...cluster.replay.journal import RunRecord
 from ...errors import (
+    AssumptionWarning,
     ConsistencyViolation,
     DistlabError,
     InvariantViolation,
+    NoEffectWarning,
     ParameterError,
     ParameterTypeError,
     UnknownNode,
@@ -93,13 +96,21 @@ class Run:
                 ("tolerance.", "invariants[", "check()", "eventually[")
             )
             is_set_up |= getattr(error, "parameter", "") == "client"  # a client of hosts lacks a method
-            if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
+            if (is_argument and is_set_up) or isinstance(error, AssumptionWarning | NoEffectWarning | VacuousWarning):
                 raise
             return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked, doubts)
         finally:
             for _, unhandled in cluster._unhandled_errors():  # a host outlives the exceptions of its programs
                 raise_if_quit(unhandled)
         return Outcome(self, seed, cluster, plan, seen[0], None, doubts=doubts)
+
+    def new_cluster(self, seed: int) -> Cluster:
+        """Call ``make`` for a cluster whose figures are never read, so that it need not look for their caveats."""
+        token = IS_SEARCHED.set(True)
+        try:
+            return self.make(seed)
+        finally:
+            IS_SEARCHED.reset(token)
 
     def versions(self) -> Versions:
         """Return the present versions of the user's functions that a run may call."""
@@ -169,8 +180,8 @@ class Checkpoints:
                 raise_if_failed(self._run.check(cluster))
         except Exception as error:
             raise_if_quit(error)
-            return error, cluster.now
-        return None, cluster.now
+            return error, cluster._now
+        return None, cluster._now
 
     def _before(self, time_ns: int) -> Cluster | None:
         """Return a fork from shortly before ``time_ns``, or None if the run fails by then without any fault."""
@@ -185,7 +196,7 @@ class Checkpoints:
             checkpoint._run(target, False)
         except Exception as error:
             raise_if_quit(error)
-            self._end = error, checkpoint.now
+            self._end = error, checkpoint._now
             return None
         self._checkpoints.append(checkpoint)
         self._checkpoints.sort(key=lambda it: it._view.now_ns)
@@ -210,7 +221,7 @@ class Outcome(NamedTuple):
     @property
     def time(self) -> float:
         """The time of the violation, in seconds."""
-        error, time = self.error, self.cluster.now
+        error, time = self.error, self.cluster._now
         if isinstance(error, ConsistencyViolation):
             return float(error.verdict._time(time))
         if isinstance(error, InvariantViolation) and error.seed == self.cluster.seed and error.step:

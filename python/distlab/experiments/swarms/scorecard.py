@@ -18,6 +18,7 @@ from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import MutantScenario
 from ...errors import ParameterError, ParameterTypeError, VacuousWarning, warn
+from ...errors._warn import one_call
 from ...errors.runs import property_title
 from ...units import Duration
 from .failure import Failure, Run
@@ -105,6 +106,7 @@ def _outcome(score: Score) -> str:
     return f"not found in {seeds}" if score.found is None else f"{property_title(score.found)}, after {seeds}"
 
 
+@one_call
 def scorecard(
     protocol: type[Cluster] | Callable[..., Cluster],
     *,
@@ -153,7 +155,7 @@ def scorecard(
             card.vacuous = card.vacuous or vacuous
             done()
     if card.vacuous:
-        warn(VacuousWarning, f"the scorecard is vacuous: {card.vacuous}")
+        warn(VacuousWarning, "nothing tested", f"the scorecard is vacuous: {card.vacuous}")
     return card
 
 
@@ -204,7 +206,7 @@ def _score(
             return Score(mutant, None, runs, None), None if done else found.vacuous
         failure = found.failures[0]
         done, skipped = failure.seed + 1, skipped + 1
-        error = correct(failure.seed, correct.make(failure.seed), failure.plan).error
+        error = correct(failure.seed, correct.new_cluster(failure.seed), failure.plan).error
         if error is None or violated(error) != failure.broken:
             return Score(mutant, failure.broken, done, failure), None
         if failure._stopped is not None:

@@ -116,7 +116,7 @@ class Shrinker:
         self._is_early = self._is_early and self._fails(self.plan, self._time_ns + 1) is not None
         if self._broken in RECOVERY_CHECKS and not has_lasting_faults(cluster) and not self.run.eventually:
             self._stop_ns = AFTER_RECOVERY if self._fails(self.plan, AFTER_RECOVERY) else None
-        fresh = self.run.make(self._seed)
+        fresh = self.run.new_cluster(self._seed)
         self._freedom = Freedom.of(fresh, tolerated(fresh, None)[0])
         self._limited = shrinking_groups(fresh, self.plan)
         self._has_checkpoints = not fresh._traits.forks_by_replay
@@ -239,7 +239,7 @@ class Shrinker:
         """Find the fewest, shortest and weakest faults. Runs resume from checkpoints, unless those mislead."""
         whole, candidates = self.plan, count()
         has_checkpoints &= not any(is_in_first_start(fault) for _, fault in whole)
-        checkpoints = Checkpoints(self.run, self.run.make(self._seed), whole) if has_checkpoints else None
+        checkpoints = Checkpoints(self.run, self.run.new_cluster(self._seed), whole) if has_checkpoints else None
 
         def fails(plan: Plan) -> bool:
             if may_stop and next(candidates) >= MAX_FAULT_CANDIDATES and len(self.plan.episodes) > 2 * MAX_KEPT_FAULTS:

@@ -36,6 +36,7 @@ def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterat
     if counts and (problem := _problem(schedule, counts)):
         warn(
             VacuousWarning,
+            "stale plan",
             f"endure passed, but {problem}: the plan no longer fits the code. Find a new one with a swarm",
         )
 

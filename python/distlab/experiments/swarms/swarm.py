@@ -25,6 +25,7 @@ from ...cluster.faults.tolerance import canonical_hazards
 from ...cluster.invariants import Invariants, selection
 from ...cluster.value_text import counted
 from ...errors import BudgetExceeded, NoEffectWarning, ParameterTypeError, PropertyViolation, VacuousWarning, warn
+from ...errors._warn import OneCall, stop_if_warned, users_place
 from ...errors.guesses import suggests_options
 from ...units import Duration
 from . import _lines
@@ -100,8 +101,12 @@ class Swarm(Savable):
     def ok(self) -> bool | None:
         """Whether no run failed, and all of ``sometimes`` happened. None after Ctrl+C, or if a checker gave up."""
         if self.failures and (log := current_log()) is not None:  # the caller may be about to fail an assertion
-            caller = sys._getframe(1)
-            log.not_ok = caller.f_code.co_filename, caller.f_lineno, self.failures[0]
+            place = users_place()
+            log.not_ok = place.file, place.line, self.failures[0]
+        return self._ok
+
+    @property
+    def _ok(self) -> bool | None:
         if self.failures or (self.missing and self.stopped != "interrupted"):
             return False
         return None if self.unknown or self.stopped == "interrupted" else True
@@ -314,21 +319,21 @@ def swarm(
     if found.failures:  # only now, since the probes of lines have replaced the code of handlers
         versions = run.versions()
         found.failures = [replace(failure, _versions=versions) for failure in found.failures]
-    gaps = None if tried is None else _report_untried(found, tried, settings, is_length_fixed=until is not None)
-    warn(VacuousWarning, f"the swarm is vacuous: {found.vacuous}{found._errors_text()}" if found.vacuous else gaps)
+    gaps = [] if tried is None else _report_untried(found, tried, settings, is_length_fixed=until is not None)
+    if found.vacuous:
+        warn(VacuousWarning, "nothing tested", f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
+    warn(VacuousWarning, "unproven pass", *(f"the swarm passed, but {gap}" for gap in gaps))
     return found
 
 
-def _report_untried(found: Swarm, tried: Tried, settings: Search, *, is_length_fixed: bool) -> str | None:
-    """Record what the runs have left untried, and return the warning that a pass needs for it."""
+def _report_untried(found: Swarm, tried: Tried, settings: Search, *, is_length_fixed: bool) -> list[str]:
+    """Record what the runs have left untried, and return the gaps of which a pass must warn."""
     from .untried import Report  # a search for the first failure does not need it
 
     report = Report(tried, settings.within, settings.beyond)
     found.untried = report.untried()
-    warn(NoEffectWarning, *sorted(tried.idle_options))
-    if found.ok and not found.vacuous and (gaps := "; ".join(report.gaps(found.strategies, is_length_fixed))):
-        return f"the swarm passed, but {gaps}"
-    return None
+    warn(NoEffectWarning, "idle option", *sorted(tried.idle_options))
+    return list(report.gaps(found.strategies, is_length_fixed)) if found._ok and not found.vacuous else []
 
 
 def search(
@@ -357,9 +362,10 @@ def _search(
         placements.append(Placement(search, runner, may_end_early=max_failures is not None))
         return placements[-1].tallies() if executor is None else _on_executor(search, runner, executor)
 
-    with hidden_runs(), runner:
+    with OneCall(ignores_figures=True), hidden_runs(), runner:
         source = tallies(settings)
         while (tally := next(source, None)) is not None:
+            stop_if_warned()
             total.add(tally)
             while total.fingerprints:
                 _warn_if_duplicate(total.fingerprints.pop(), known)
@@ -389,14 +395,14 @@ def _search(
 
 def _on_executor(settings: Search, runner: Runner, executor: Any) -> Generator[Tally, None, None]:
     with closing(runner.in_order(OnExecutor(settings), executor)) as batches:
-        for runs, result in batches:
+        for runs, result, _ in batches:
             yield from tallies_of(settings, runs, result)
 
 
 def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:
     if fingerprint in known:
         text = "runs of this swarm are identical: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
-        warn(RuntimeWarning, text)
+        warn(RuntimeWarning, "identical runs", text)
     elif len(known) < MAX_FINGERPRINTS:
         known.add(fingerprint)
 

@@ -145,6 +145,7 @@ class Checkpoint:
         if self.rows and head.get("distlab") != __version__:
             warn(
                 RuntimeWarning,
+                "other version",
                 f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
                 "but the same seed may give another run now. Use a new file to repeat all runs",
             )

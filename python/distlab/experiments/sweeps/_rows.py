@@ -10,9 +10,9 @@ import numpy as np
 
 from ..._parallel._batches import Work
 from ..._parallel._payload import is_data
-from ..._parallel._relay import Relayed, kept_for, this_process
 from ..._parallel._workers import WorkerDied
 from ..._support._caveats import Caveat, collected
+from ...errors._warn import KeptWarnings, Notice, issue
 from ._marks import marks_of
 
 Runs = Sequence[tuple[int, int]]
@@ -28,7 +28,7 @@ class Row(NamedTuple):
     remark: str = ""  # on a warm-up or a plateau; in checkpoints up to version 0.7.0, also in place of the caveats
     caveats: tuple[Caveat, ...] = ()  # their figures are the names of the results that they mark
     units: Mapping[str, str] = {}  # of the results that are themselves a time or a throughput of the run
-    warnings: Sequence[Relayed] = ()  # those of a worker process
+    warnings: Sequence[Notice] = ()
 
 
 def cells_of(result: Any) -> Mapping[str, Any]:
@@ -71,7 +71,7 @@ class PythonRows(Work):
             at: {name: self._placeholders.get(id(it), it) for name, it in self._points[at].items()}
             for at in {at for at, _ in some}
         }
-        return some, points, self._has_seed, this_process()
+        return some, points, self._has_seed
 
     def received(self, runs: range, result: list[Row] | WorkerDied) -> list[Row]:
         return [Row(*self._runs[runs.start], None, error_text(result))] if isinstance(result, WorkerDied) else result
@@ -79,16 +79,16 @@ class PythonRows(Work):
     @staticmethod
     def execute(shared: Any, part: Any, is_overdue: Callable[[], bool]) -> tuple[int, list[Row]]:
         """Execute a batch in a worker. An exception or ``sys.exit()`` is an error row."""
-        (experiment, values), (runs, sent, has_seed, caller) = shared, part
+        (experiment, values), (runs, sent, has_seed) = shared, part
         points = {
             at: {name: values[it.key] if isinstance(it, _Shared) else it for name, it in point.items()}
             for at, point in sent.items()
         }
         rows = []
         for point, seed in runs:
-            with kept_for(caller) as kept:
+            with KeptWarnings() as kept:
                 row = _run(experiment, points[point] | ({"seed": seed} if has_seed else {}), point, seed)
-            rows.append(row._replace(warnings=kept) if kept else row)
+            rows.append(row._replace(warnings=tuple(dict.fromkeys(kept.notices))) if kept.notices else row)
             if is_overdue():
                 break
         return len(rows), rows
@@ -127,6 +127,17 @@ class BuiltInRows(BuiltInColumns):
     def received(self, runs: range, result: Any) -> list[Row]:
         cells = zip(self._runs[runs.start : runs.stop], *(column.tolist() for column in result), strict=True)
         return [Row(point, seed, None if error else value, error) for (point, seed), value, error in cells]
+
+
+def warn_of_rows(rows: Sequence[Row]) -> None:
+    """Issue one warning for each kind that some of these runs have kept: that of the first, with their number."""
+    by_kind: dict[tuple[type[Warning], str], dict[int, Notice]] = {}
+    for number, row in enumerate(rows):
+        for notice in row.warnings:
+            by_kind.setdefault((notice.category, notice.kind), {}).setdefault(number, notice)
+    for by_run in by_kind.values():
+        first, *_ = by_run.values()
+        issue(first._replace(text=f"{first.text} (in {len(by_run):,} of {len(rows):,} runs)"))
 
 
 def _run(experiment: Callable[..., Any], arguments: dict[str, Any], point: int, seed: int) -> Row:

@@ -18,7 +18,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._parallel._batches import Done
 from ..._parallel._executors import checked
-from ..._parallel._relay import Relayed, relay
 from ..._parallel._runner import HERE, Runner, seed_list
 from ..._support import _deferred
 from ..._support._caveats import NO_STEADY_STATE, Caveat
@@ -32,7 +31,7 @@ from ._checkpoint import Checkpoint
 from ._grid import Experiment, grid_of, reject_collisions, takes_seed
 from ._marks import MarkedColumns
 from ._results import ERROR, NO_VALUE
-from ._rows import BuiltInColumns, BuiltInRows, PythonRows, Row, cells_of, error_text
+from ._rows import BuiltInColumns, BuiltInRows, PythonRows, Row, cells_of, error_text, warn_of_rows
 from ._summary import summary_of
 
 __all__ = ["Sweep", "sweep"]
@@ -405,7 +404,8 @@ def sweep(
     -----
     A figure with a :class:`Caveat` does not warn inside a run, but marks its results. A result that is such a figure
     has only its caveats. Any other result may be derived, so it has those of all figures that the run has read. Other
-    warnings of distlab are issued in the calling process.
+    warnings of distlab are issued in the calling process, after the last run: one of each kind, with the text of the
+    first run and the number of runs that had it. If a filter makes it an error, ``keep`` still has all rows.
 
     Each line of a checkpoint is standard JSON: NaN and infinities are written as ``null`` and listed under
     ``nonfinite``. Rows are synced after each batch, which takes about 0.1 s (1 s on Dask) or one run, and an incomplete
@@ -456,13 +456,12 @@ def sweep(
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
     with Checkpoint(keep, experiment, points) as kept:
         rows = {run: kept.rows[run] for run in runs if run in kept.rows}
-        left, warned = [run for run in runs if run not in rows], set[Relayed]()
+        left = [run for run in runs if run not in rows]
 
         def record(some: Iterable[Row]) -> None:
             fresh = [row for row in some if (row.point, row.seed) not in rows]
             kept.write(fresh)
             rows.update(((row.point, row.seed), row) for row in fresh)
-            relay((warning for row in fresh for warning in row.warnings), warned)
 
         def deliver(batches: list[Done]) -> None:
             record(row for done in batches for row in done.result)
@@ -478,6 +477,7 @@ def sweep(
             except BrokenExecutor as error:  # it takes no more tasks, and cannot be replaced
                 text = error_text(error)
                 record(Row(*run, None, text) for run in left)
+        warn_of_rows([rows[run] for run in left if run in rows])
         runner.raise_if_interrupted()
     return Sweep(varied, points, [rows[run] for run in runs])._with_unit_of(batch)
 

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from ... import _core
 from ..._usercode.tracebacks import clipped
 from ...errors import LiveError, NoEffectWarning
+from ...errors._warn import Notice
 from ..clock import EPOCH_NS, NEVER
 from ..scheduler.current import outside_hosts
 from ..scheduler.output import LAST_LINES
@@ -124,12 +125,13 @@ class HostMachine:
             f"a command on host {self._host.name!r} {text}. All hosts and runs share that file, and crashes have no "
             f"effect on it. {advice}"
         )
-        incarnation.warn_user(NoEffectWarning, message, "files")
+        incarnation.warn_user(Notice(NoEffectWarning, "real file", message))
 
     def _warn_of_addresses(self, incarnation: Incarnation, line: str) -> None:
         site = self._host.site
         addresses = {name: dotted(host.ip) for name, host in site.hosts.items()}
-        incarnation.warn_user(RuntimeWarning, loopback_warning(line, self._host.name, addresses), "addresses")
+        if message := loopback_warning(line, self._host.name, addresses):
+            incarnation.warn_user(Notice(RuntimeWarning, "loopback address", message))
 
     def _advice_for_file(self, text: str) -> str:
         """Return the remedy for the write to a real file that ``text`` reports."""

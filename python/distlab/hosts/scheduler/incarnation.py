@@ -18,11 +18,11 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, cast
 
 from ..._core import Context, Kernel
-from ...errors import warn
+from ...errors._warn import Notice, is_new, issue, users_place
 from ...errors.vacuous import quietly
 from ..clock import EPOCH_NS, NEVER
 from ..interpreter import WINDOWS
-from .current import outside_hosts, refuse, running
+from .current import refuse, running
 from .generator_hooks import with_generator_hooks
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
@@ -133,13 +133,16 @@ class Incarnation:
         if self._failure is None and not self.ended:
             self._failure = error
 
-    def warn_user(self, category: type[Warning], message: str | None, subject: str) -> None:
-        """Warn the user, and not the host's program, once for each cluster and subject."""
-        try:
-            with outside_hosts(), self.process.suspended(), quietly(False):
-                warn(category, message, once=(self.host.site, subject), is_urgent=True)
-        except category as error:  # a filter has made it an error, which the program must not catch
-            self.fail(error)
+    def warn_user(self, notice: Notice) -> None:
+        """Warn the user, once for each cluster and kind. That waits for the end of the turn, outside the program."""
+        if is_new(self.host.site, notice.kind):
+            placed = notice._replace(place=users_place())
+
+            def effect(_: Context) -> None:
+                with quietly(False):
+                    issue(placed)
+
+            self._effects.appendleft((0, effect))
 
     def halt(self, error: BaseException) -> None:
         """End the incarnation during a turn. The turn raises ``error``, and the simulator then crashes the host."""

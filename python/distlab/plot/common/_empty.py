@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 def nothing_to_draw(ax: Axes, reason: str) -> None:
     """Write ``reason`` on the axes and issue it as a ``VacuousWarning``. It says why, and what to do."""
     style.notice(ax, reason)
-    warn(VacuousWarning, reason)
+    warn(VacuousWarning, "nothing to draw", reason)
 
 
 def outside_window(window: tuple[float, float], first: float, last: float, what: str) -> str:

@@ -114,7 +114,7 @@ class Load:
             raise ParameterError("load", sorted(lengths), "columns of one length")
         load = cls(*arrays)
         if isinstance(source, RunningLoad):
-            return replace(load, now=source._cluster.now)
+            return replace(load, now=source._cluster._now)
         latency = source if isinstance(source, Latency) else getattr(source, "latency", None)
         return replace(load, now=latency._now if isinstance(latency, Latency) else load.end)
 

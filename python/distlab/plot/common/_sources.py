@@ -32,12 +32,12 @@ def latency_of(source: Any) -> Latency | None:
 def why_no_operations(source: Any) -> str:
     """Explain why a cluster, a workload or a table has no operations, and what to do."""
     if isinstance(source, Load):
-        now = source._cluster.now
+        now = source._cluster._now
         return f"The workload has sent no request until now, {now:g} s. Run the cluster beyond the workload's start."
     if not isinstance(source, Cluster):
         return "There are no operations. Send requests or start a workload, and run the cluster before you plot."
     if source._loaded:
-        return f"No request has been sent until now, {source.now:g} s. Run the cluster beyond its workload's start."
+        return f"No request has been sent until now, {source._now:g} s. Run the cluster beyond its workload's start."
     return (
         "The cluster has had no requests. If it takes any, start cluster.workload(...) and run it. "
         "dl.plot.timeline(cluster) shows its nodes and faults."

@@ -189,6 +189,7 @@ def _warn_of_assumed_tlb(named: set[str], form: Form) -> None:
         advice = f"h=0, t=0{levels}" if has_paging else "h=1, t=0"
         warn(
             AssumptionWarning,
+            "assumed machine",
             f"the plot assumes a TLB with h={_EXAMPLE['h']:g} and t={_EXAMPLE['t']:g}, but emat() with these terms "
             f"has none; give h and t, or for no TLB {advice}",
         )

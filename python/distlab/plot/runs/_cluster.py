@@ -106,7 +106,7 @@ def cluster_ring(
     if with_logs:
         _draw_logs(ax, {name: summaries[name].log for name in with_logs}, has_columns=bool(columns))
     omitted = "timers are left out" if style.is_narrow(ax, NARROW) and not columns else None
-    style.caption(ax, omitted, f"at {units.number_text(cluster.now)} s", style.seed_text(cluster.seed))
+    style.caption(ax, omitted, f"at {units.number_text(cluster._now)} s", style.seed_text(cluster.seed))
     return ax
 
 
@@ -202,7 +202,7 @@ def _timer_text(cluster: Cluster, name: str, summary: NodeSummary) -> str | None
     first = min(chosen, key=lambda row: row["at_ns"])
     if first["at_ns"] >= 2**62:  # a schedule controls it, or the clock is frozen
         return f"{first['label']} pending"
-    return f"{first['label']} in {style.duration(max(units.seconds(first['at_ns']) - cluster.now, 0.0))}"
+    return f"{first['label']} in {style.duration(max(units.seconds(first['at_ns']) - cluster._now, 0.0))}"
 
 
 def _draw_cuts(ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, float]]) -> None:
@@ -225,7 +225,7 @@ def _draw_messages(
     for row in in_flight:
         (x0, y0), (x1, y1) = positions[row["src"]], positions[row["dst"]]
         begin, end = sent.get(row["id"]), units.seconds(row["at_ns"])
-        share = 0.5 if begin is None or end <= begin else min(max((cluster.now - begin) / (end - begin), 0.0), 1.0)
+        share = 0.5 if begin is None or end <= begin else min(max((cluster._now - begin) / (end - begin), 0.0), 1.0)
         length = math.hypot(x1 - x0, y1 - y0)
         ux, uy = (x1 - x0) / length, (y1 - y0) / length
         # The tail starts outside the sender, which would hide its marker.

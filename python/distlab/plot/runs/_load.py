@@ -193,7 +193,7 @@ def _read_faults(run: Curve, source: Any, load: Load, faults: Faults) -> list[fl
     course = Run.of_faults(cluster)
     if is_default := isinstance(faults, tuple) and not faults:
         run.caption.append(course.caveat)
-    run.faults = style.readable_faults(course.faults(cluster.now) if is_default else faults)
+    run.faults = style.readable_faults(course.faults(cluster._now) if is_default else faults)
     return [*fault_starts(cluster), *(start for start, _, _ in run.faults)]
 
 

@@ -121,8 +121,10 @@ class Picture:
             until = units.seconds(nanoseconds(until, "until"))
         expect(NUMBER, NONE, until=until)
         begin, end = _limits(window, until)
-        if begin > 0 and begin >= cluster.now:
-            raise ParameterError("window", window, f"a window that begins before the end of the run, {cluster.now:g} s")
+        if begin > 0 and begin >= cluster._now:
+            raise ParameterError(
+                "window", window, f"a window that begins before the end of the run, {cluster._now:g} s"
+            )
         self.now_ns = cluster._view.now_ns
         self.window = begin, units.seconds(self.now_ns) if end is None else end
         self.is_axis_given = end is not None or bool(self.faults)
@@ -137,7 +139,7 @@ class Picture:
         """Whether there is nothing to draw. :meth:`timeline` then explains why."""
         has_acted = self.cluster.manual and not self.is_axis_given and _has_changed(self.cluster)
         is_unrecorded = any(a <= self.window[0] and self.window[1] <= b for a, b in self.run.gaps)
-        return not self.run.spans or is_unrecorded or (min(self.window[1], self.cluster.now) <= 0 and not has_acted)
+        return not self.run.spans or is_unrecorded or (min(self.window[1], self.cluster._now) <= 0 and not has_acted)
 
     def timeline(self) -> Axes:
         """Draw only the roles and faults."""
@@ -217,8 +219,8 @@ class Picture:
             if all(isinstance(it.value, int) for it in past.changes):
                 ax.locator_params(axis="y", integer=True)
             run.faults, run.end = (
-                style.readable_faults(self.faults or self.run.faults(self.cluster.now)),
-                self.cluster.now,
+                style.readable_faults(self.faults or self.run.faults(self.cluster._now)),
+                self.cluster._now,
             )
             count = None if len(by_node) <= MAX_NAMED_CURVES else f"{len(by_node):,} nodes"
             run.caption = [remark, count, past.remark, style.seed_text(self.seed)]
@@ -231,7 +233,7 @@ class Picture:
         for index, (node, changes) in enumerate(by_node.items()):
             first = max((at for at, it in enumerate(changes) if it.time <= begin), default=0)
             shown = [it for it in changes[first:] if it.time <= end] or changes[:1]
-            times = [*(it.time for it in shown), max(min(end, self.cluster.now), shown[-1].time)]
+            times = [*(it.time for it in shown), max(min(end, self.cluster._now), shown[-1].time)]
             look: dict[str, Any] = {"color": style.BLUE, "alpha": 0.4, "linewidth": 0.8}
             if is_named:
                 # Earlier curves are wider, so that they stay visible where replicas agree.
@@ -267,7 +269,7 @@ class _Axis:
     """The x axis of bars: time or, if that would hide some of a few changes, their order."""
 
     def __init__(self, picture: Picture, changes: Sequence[Change], to_scale: bool) -> None:
-        self.changes, self.window, self.now = changes, picture.window, picture.cluster.now
+        self.changes, self.window, self.now = changes, picture.window, picture.cluster._now
         self.times = picture.window  # in seconds, also if the axis shows the order
         self.places = [it.time for it in changes]
         self.ticks: list[float] = []  # the time at each whole position, if the axis shows the order

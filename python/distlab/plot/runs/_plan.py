@@ -136,7 +136,7 @@ def _plan_of(cluster: Cluster) -> Plan:
     if record.made is not None:
         return record.plan
     if (log := cluster._view.fault_log()) is None:
-        warn(AssumptionWarning, f"the plan is incomplete: {UNKNOWN_FAULTS}")
+        warn(AssumptionWarning, "incomplete plan", f"the plan is incomplete: {UNKNOWN_FAULTS}")
         log = [(time_ns, fault) for time_ns, _, fault in timed_faults(cluster._timeline())]
     return Plan((seconds(time_ns), fault) for time_ns, fault in log)
 

@@ -98,7 +98,7 @@ class Run:
         for time_ns, fault in log:
             kind, fields = (fault, {}) if isinstance(fault, str) else next(iter(fault.items()))
             events.append(_Event(units.seconds(time_ns), "start" if kind in UP else kind, fields))
-        run = cls(names, cluster.nodes, cluster.now, cluster.now)
+        run = cls(names, cluster.nodes, cluster._now, cluster._now)
         _Reader(run, {}, is_truncated=False).read(events, {name for name in names if cluster._host_of(name) != name})
         return run
 
@@ -148,7 +148,7 @@ class Run:
 
 def fault_starts(cluster: Cluster) -> list[float]:
     """Return the start times of a cluster's faults. A part of a system also feels those of the other parts."""
-    return [fault.start for fault in Run.of_faults(getattr(cluster, "_system", cluster)).faults(cluster.now)]
+    return [fault.start for fault in Run.of_faults(getattr(cluster, "_system", cluster)).faults(cluster._now)]
 
 
 class _Rows:

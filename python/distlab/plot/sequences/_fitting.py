@@ -164,7 +164,11 @@ def draw_scene(
     if needed:
         inches = " by ".join(f"{math.ceil(points / 7.2) / 10:g}" for points in needed)
         advice = "Pass larger axes or none, or choose a part with follow=, window= or nodes=."
-        warn(AssumptionWarning, f"ax is too small for the whole diagram, which needs axes of {inches} inches. {advice}")
+        warn(
+            AssumptionWarning,
+            "small axes",
+            f"ax is too small for the whole diagram, which needs axes of {inches} inches. {advice}",
+        )
     if ax is None:
         unit = font_scale() / 72
         ax = new_figure(figsize=(sheet.width * unit, sheet.height * unit), layout="none").add_axes((0, 0, 1, 1))

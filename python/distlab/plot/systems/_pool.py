@@ -96,7 +96,7 @@ def load_balancer(
     given.check_common(ax)
     label = given.label(label)
     names, requests = _panel_names(show, only_one=ax is not None or label is not None), _requests(pool)
-    if not len(requests.invoked) or not pool.now:
+    if not len(requests.invoked) or not pool._now:
         ax = given.axes(ax)
         ax.set(xlabel="time (s)", yticks=[])
         nothing_to_draw(ax, "The pool has had no request yet: start a workload, and run it.")
@@ -109,8 +109,8 @@ def load_balancer(
     panels = [given.axes(ax)] if ax is not None else _new_panels(names, len(pool.servers))
     run = Run.of_faults(pool)
     run.episodes += commanded_faults(PoolLogs(pool), run)
-    faults = run.faults(pool.now)
-    edges = np.linspace(0, pool.now, int(np.clip(len(requests.invoked) // REQUESTS_PER_BIN, 10, MAX_BINS)) + 1)
+    faults = run.faults(pool._now)
+    edges = np.linspace(0, pool._now, int(np.clip(len(requests.invoked) // REQUESTS_PER_BIN, 10, MAX_BINS)) + 1)
     edges, caption = split_at(edges, [*fault_starts(pool), *(fault.start for fault in faults)]), _caption(pool, run)
 
     def add(curves: Curves, name: str) -> Curve:
@@ -121,8 +121,8 @@ def load_balancer(
     if len(panels) == 1 and (names[0] not in _BY_SERVER or label is not None or runs_on(panels[0])):
         with sharing(panels[0]) as curves:
             curve = add(curves, names[0])
-            curve.faults, curve.end, curve.caption = style.readable_faults(faults), pool.now, caption
-            panels[0].set_xlim(0, pool.now)
+            curve.faults, curve.end, curve.caption = style.readable_faults(faults), pool._now, caption
+            panels[0].set_xlim(0, pool._now)
             curves.legend(loc="center left", bbox_to_anchor=(1.0, 0.5))
         return panels[0]
     drawn = []
@@ -132,8 +132,8 @@ def load_balancer(
             continue
         with sharing(panel, has_notes=False) as curves:
             drawn.append(add(curves, name))
-            panel.set_xlim(0, pool.now)
-    _finish(panels, [panel for panel, name in zip(panels, names, strict=True) if name in _BY_SERVER], pool.now, faults)
+            panel.set_xlim(0, pool._now)
+    _finish(panels, [panel for panel, name in zip(panels, names, strict=True) if name in _BY_SERVER], pool._now, faults)
     style.caption(panels[-1], *caption)
     write_below_panels(panels[-1], drawn, is_own_figure=ax is None)
     return panels[0]
@@ -181,7 +181,7 @@ def _requests(pool: LoadBalancer) -> Load:
     """Return the requests of all clients, without the calls that configure the pool."""
     raw = pool._view.history_from(0)
     kind = np.asarray([*raw["kinds"], ""], dtype=np.str_)[raw["kind"]]
-    return Load.of_outcomes(raw, pool.now).pick(~np.isin(kind, pool._traits.administration))
+    return Load.of_outcomes(raw, pool._now).pick(~np.isin(kind, pool._traits.administration))
 
 
 def _new_panels(names: Sequence[str], servers: int) -> list[Axes]:
@@ -264,8 +264,8 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
     except ParameterError:  # no formula applies
         pass
     else:
-        faults = [it.start for it in Run.of_faults(pool).faults(pool.now)]
-        end = min(end, pool.now, undisturbed_until(pool), *faults)
+        faults = [it.start for it in Run.of_faults(pool).faults(pool._now)]
+        end = min(end, pool._now, undisturbed_until(pool), *faults)
         if start < end and np.isfinite(found.latency):
             label = f"predicted mean: {style.duration(found.latency)}\n({found.model})"
             ax.plot([start, end], [found.latency] * 2, "--", color=style.BLACK, label=label, gid="prediction")
@@ -291,7 +291,7 @@ def _offered_text(pool: LoadBalancer, *, has_faults: bool) -> str | None:
 
 
 def _caption(pool: LoadBalancer, run: Run) -> list[str | None]:
-    offered, count = _offered_text(pool, has_faults=bool(run.faults(pool.now))), len(pool.servers)
+    offered, count = _offered_text(pool, has_faults=bool(run.faults(pool._now))), len(pool.servers)
     return [f"{count:,} server{'s' * (count != 1)}", pool.policy, offered, run.caveat, style.seed_text(pool.seed)]
 
 

@@ -98,7 +98,7 @@ def tiers(
 ) -> Axes:
     """Plot a row of panels for each part: :meth:`distlab.System.plot`."""
     given.check_common(ax)
-    begin, end = np.clip((0, system.now) if window is None else given.window(window), 0, system.now).tolist()
+    begin, end = np.clip((0, system._now) if window is None else given.window(window), 0, system._now).tolist()
     window_ns = max(round(begin * units.SECOND) - 1, 0), round(end * units.SECOND) + 2  # with both ends
     groups, columns, label = _checked_panels(system, window_ns, parts, show, label)
     run = Run.of_faults(system)
@@ -119,7 +119,7 @@ def tiers(
         nothing_to_draw(ax := given.axes(ax), NO_REQUEST)
         return ax
     edges = np.linspace(begin, end, int(np.clip(count // REQUESTS_PER_BIN, 20, MAX_BINS)) + 1)
-    edges = split_at(edges, [fault.start for fault in run.faults(system.now)])
+    edges = split_at(edges, [fault.start for fault in run.faults(system._now)])
     grid = _grid(ax, len(rows), len(columns))
     add = partial(_add, edges=edges, load=system.node_load(every=system.node_load().resolution), is_narrow=bool(narrow))
     caption = [*omitted, run.caveat, style.seed_text(system.seed)]
@@ -208,7 +208,7 @@ def _add(
             _rates(ax, row.rates(edges), edges)
         else:
             _steps(ax, row.queue(edges, load), edges)
-    run.end = row.parts[0].now
+    run.end = row.parts[0]._now
     if figure := {"latency": "latency", "requests": "throughput"}.get(column):
         window = () if (begin, end) == (0, run.end) else (begin, end)
         run.caveats = [caveat for part in row.parts for caveat in caveats_of_workloads(part, figure, window)]
@@ -251,7 +251,7 @@ class _Row:
         self.caches = [logs for logs in self.pools if logs.settings.cache]
         each = [requests_of(part, window_ns) for part in self.parts]
         ops = {name: np.concatenate([columns[name] for columns in each]) for name in each[0]}
-        self.requests = Load.of_outcomes(ops, system.now)
+        self.requests = Load.of_outcomes(ops, system._now)
         self.ended = np.nan_to_num(self.requests.completed, nan=np.inf)
         """The time of each response, or of the crash of a caller that had none yet; otherwise infinity."""
         for caller in np.unique(ops["caller"][np.isinf(self.ended) & (ops["caller"] >= 0)]):

@@ -111,7 +111,7 @@ def waterfall(
         pad=style.scaled(4 if style.is_narrow(ax, NARROW) else 24),
     )
     run = Run.of_faults(system)
-    faults = [fault for fault in run.faults(system.now) if fault.start <= ended and fault.end >= sent]
+    faults = [fault for fault in run.faults(system._now) if fault.start <= ended and fault.end >= sent]
     during = "; ".join(f"{fault.label} at {units.number_text(fault.start)} s" for fault in faults[-2:])
     omitted = f"{len(depths) - len(rows):,} more spans are left out" if len(depths) > len(rows) else None
     pale = "pale: not on the critical path" if kept - critical else None

@@ -50,7 +50,7 @@ class Search(Work):
         progress.describe = lambda: self._describe(len(seeds))
         with Runner(seeds) as runner:
             with closing(runner.in_order(self, self._executor)) as runs:
-                for _, run in runs:
+                for _, run, _ in runs:
                     self._record(run)
                     is_undecided = len(result.undecided) == result.runs == MAX_UNDECIDED
                     if runner.remaining and (len(result.failures) == max_failures or is_undecided):

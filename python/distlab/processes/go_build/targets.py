@@ -161,6 +161,7 @@ def _add_overlay(go: _Toolchain, arguments: Arguments, out: Path) -> None:
     except UnsupportedGo as reason:
         warn(
             NoEffectWarning,
+            "no seeded yields",
             f"{version or 'this Go'} gets no seeded yields: {reason}. "
             "Seeds still repeat, but they find fewer races and take longer.",
         )

@@ -572,7 +572,7 @@ class Dsm(Cluster):
                 f"this workload takes no locks, and {protocol!r} shares writes only at locks and barriers. "
                 'To exercise the protocol, pass locked=True, or choose Dsm(protocol="ivy")'
             )
-            warn(AssumptionWarning, message, once=(self, "unlocked workload"))
+            warn(AssumptionWarning, "no locks", message, once=(self, "unlocked workload"))
         return load
 
     def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:

@@ -20,14 +20,14 @@ def read_until_settled(shop: Dynamo, keys: list[str], pause: float) -> float:
     or time out even after all faults are repaired. Keys whose reads differ or fail are therefore read again, until two
     rounds in a row were undisturbed.
     """
-    clients, since, calm_rounds = [shop.client(name) for name in shop.clients], shop.now, 0
+    clients, since, calm_rounds = [shop.client(name) for name in shop.clients], shop._now, 0
     for number in range(MAX_ROUNDS):
         before, unreachable = _disturbances(shop), any(shop.status(it).get("unreachable") for it in shop.nodes)
         reads = [[client.get(key) for key in keys] for client in clients]
         shop.run_for(pause)
         calm_rounds = 0 if unreachable or _disturbances(shop) != before else calm_rounds + 1
         if number == 0:
-            since = shop.now
+            since = shop._now
             continue
         results = [[(it.status, sorted(map(repr, it.values))) for it in own] for own in zip(*reads, strict=True)]
         keys = [key for key, own in zip(keys, results, strict=False) if any(it != ("ok", own[0][1]) for it in own)]

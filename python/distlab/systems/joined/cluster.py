@@ -252,7 +252,9 @@ class System(Cluster):
             part, timeout_ns = self[name], units.positive(timeout, f"call_timeout[{name!r}]")
             if isinstance(part, JoinedPool) and part._settings.breaker and part._settings.timeout is None:
                 warn(
-                    NoEffectWarning, f"the breaker of {name!r} does not count a call_timeout. Give that pool a timeout="
+                    NoEffectWarning,
+                    "idle breaker",
+                    f"the breaker of {name!r} does not count a call_timeout. Give that pool a timeout=",
                 )
             nodes = [f"{name}.{node}" for node in part._callable_nodes() or part.nodes] if name in remote else []
             self._world.wire({"entries": {"part": part._part_index, "nodes": nodes, "timeout": timeout_ns}})
@@ -590,6 +592,7 @@ class System(Cluster):
             else:
                 warn(
                     NoEffectWarning,
+                    "incomplete history",
                     f"history leaves out the requests sent to {name!r} directly, which have another form",
                 )
         history = History._of(raw, chosen, self._spec)
@@ -631,7 +634,7 @@ class System(Cluster):
 
     def _extend_part_faults(self) -> None:
         """Schedule the pending faults of whole parts for the servers that were added since."""
-        pending, self._part_faults = [entry for entry in self._part_faults if entry[0] > self.now], ()
+        pending, self._part_faults = [entry for entry in self._part_faults if entry[0] > self._now], ()
         for time, fault, before in pending:
             faults, known = names.expanded(self, fault), set(map(_nodes_of, before))
             if new := [(time, one) for one in faults if _nodes_of(one) not in known]:
@@ -770,7 +773,7 @@ class System(Cluster):
         raise ParameterError("cluster", self, "a single cluster", "snapshot() does not work on a System: use fork()")
 
     def __repr__(self) -> str:
-        return f"<{type(self).__name__} of {listing(self.parts)} at {units.number_text(self.now)} s, seed {self.seed}>"
+        return f"<{type(self).__name__} of {listing(self.parts)} at {units.number_text(self._now)} s, seed {self.seed}>"
 
 
 def _nodes_of(fault: Any) -> tuple[str, ...]:

@@ -59,7 +59,7 @@ def describe_all(parts: Any) -> dict[str, Description]:
             error = ParameterError if isinstance(name, str) else ParameterTypeError
             raise error("parts", name, "names that are not empty, without '.' and '*'")
     described = {str(name): _describe(f"parts[{name!r}]", part, name) for name, part in parts.items()}
-    warn(AssumptionWarning, *_doubts_about_work(described))
+    warn(AssumptionWarning, "logged work", *_doubts_about_work(described))
     return described
 
 

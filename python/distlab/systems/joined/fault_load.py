@@ -92,7 +92,7 @@ def _successes(system: System, name: str, load: Mapping[str, Any]) -> int:
     """Return the number of the first requests of a load that succeed on a fork, without faults."""
     fork = system.fork()
     try:
-        fork[name].workload(**{**load, "limit": TRIAL_REQUESTS}, start=fork.now + TRIAL_START)
+        fork[name].workload(**{**load, "limit": TRIAL_REQUESTS}, start=fork._now + TRIAL_START)
         fork.run(system.tolerance.heals)
     except Exception:  # the run itself reports the errors of the load that it uses
         return 0

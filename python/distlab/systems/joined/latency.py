@@ -69,7 +69,7 @@ def mean_times(spans: Spans, part: str, ops: Integers, now_ns: int, *, inside: b
 
 def request_at(system: System, quantile: float, window: tuple[float, float]) -> tuple[str, int] | None:
     """Return the outside request with a quantile of the latency, at the first part that has any in the window."""
-    start_ns, end_ns = (round(min(max(time, 0), system.now) * units.SECOND) for time in window)
+    start_ns, end_ns = (round(min(max(time, 0), system._now) * units.SECOND) for time in window)
     for name in system.parts:
         ops = requests_of(system[name], (max(start_ns - 1, 0), end_ns + 2))
         sent = ops["called_ns"] / units.SECOND

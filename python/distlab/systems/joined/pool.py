@@ -149,7 +149,7 @@ class JoinedPool(_Base):
                 f"the logged durations include the time of the backend, and {self._part_name!r} adds that again, so it "
                 "counts twice. Give the pool work=trace.own_work(...), and replay trace.without('costs')"
             )
-            warn(AssumptionWarning, message, once=(self, f"logged costs {self._part_name}"))
+            warn(AssumptionWarning, "logged work", message, once=(self, f"logged costs {self._part_name}"))
         return demands
 
     def _replayed(self, given: Any, trace: RequestTrace | None) -> RequestTrace | None:
@@ -207,8 +207,7 @@ class JoinedPool(_Base):
             f"offered_load() of {self._part_name!r} counts only its own workloads and its own work, without the calls "
             "from and to other parts; utilization() measures all of them"
         )
-        # The parts share a scope, so each needs a kind of its own.
-        calls = Caveat(f"partial load of {self._part_name}", ("offered_load",), text)
+        calls = Caveat("partial load", ("offered_load",), text)
         return super()._load_caveats() + [calls] * self._has_load_of_calls()
 
     def prediction(self, rate: ArrayLike | None = None) -> Prediction:

@@ -50,6 +50,7 @@ def warn_of_uncalled_parts(system: System) -> None:
     if found := [name for name in uncalled_parts(system) if is_new(system, warning_subject(name))]:
         warn(
             NoEffectWarning,
+            "uncalled part",
             f"no request has reached {listing([*map(repr, found)])}, so none depends on "
             f"{'it or its' if len(found) == 1 else 'them or their'} faults. The system's workloads go to the first "
             f"part, {system.parts[0]!r}. Name {found[0]!r} in a pool's backend=, call it from your code, or start "
@@ -78,7 +79,7 @@ def _reachable(system: System, sources: list[str], silent: Collection[str]) -> s
 
 def _is_left_out(system: System, name: str, is_possible: bool, is_expected: bool) -> bool:
     """Return whether enough requests have gone past an idle part to call that a mistake."""
-    faults, now = system._first_faults, system.now
+    faults, now = system._first_faults, system._now
     if faults.get(name, now + 1) > now:
         has_tiers = any(system._callees.values()) or any(isinstance(part, LoadBalancer) for part in system._each_part())
         has_code_due = not all(isinstance(action, Call) for _, action in system._scheduled)  # it may send requests

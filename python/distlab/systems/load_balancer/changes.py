@@ -118,7 +118,12 @@ class PoolChanges(_Base):
     def _check_error_status(self) -> None:
         """Warn if the proxy retries some statuses, but not the one that errors have by default."""
         if self._settings.proxy and self._settings.error_status is None:
-            warn(AssumptionWarning, self._settings.proxy._doubt_about_errors(), once=(self, "error status"))
+            warn(
+                AssumptionWarning,
+                "assumed status",
+                self._settings.proxy._doubt_about_errors(),
+                once=(self, "error status"),
+            )
 
     def _end_errors(self, servers: Sequence[str], start_ns: int, duration: Duration | None) -> None:
         """Schedule the end of :meth:`fail_fast`, if it has a duration."""

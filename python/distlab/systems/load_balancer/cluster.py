@@ -410,6 +410,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         if self._has_default_hit_work:
             warn(
                 AssumptionWarning,
+                "free hits",
                 f"cache hits take no time and never overload a server, since {given} applies only to misses and "
                 "writes. Set their service time with hit_work=, or confirm with hit_work=0",
                 once=(self, f"free hits {self._part_name}"),
@@ -587,7 +588,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             raise ParameterError("clients", names, "new names, for a workload with this cost or priority")
         if demands.costs[1] and cost is not self._settings.default_work:  # a comparison passes the work as a cost
             self._check_free_hits("the cost of a request")
-        warn(AssumptionWarning, *self._doubts_about_keys(workload, options, warm=warm))
+        warn(AssumptionWarning, "few keys", *self._doubts_about_keys(workload, options, warm=warm))
         warmed = self._pools_to_warm(popularity_of(workload)) if units.flag(warm, "warm") else []
         if warm:
             _WARM_RULES.check(warmed, "warm")
@@ -595,8 +596,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
         rng = np.random.default_rng([self.seed, len(self._world.workloads())]) if warmed else None
         for pool, requests in warmed:
-            delay = units.seconds(workload.to_data()["from"]) - self.now
-            warn(AssumptionWarning, *lost_warmth(pool._settings, pool._is_warmed, delay))
+            delay = units.seconds(workload.to_data()["from"]) - self._now
+            warn(AssumptionWarning, "cold caches", *lost_warmth(pool._settings, pool._is_warmed, delay))
             pool._is_warmed = True
             shares = routed(pool._world, pool._settings, pool._scale, requests)
             pool._set_caches(warm_contents(pool._settings, shares, rng))
@@ -672,7 +673,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         elif uses_column and cost is None and (column := trace._doubtful_costs):
             advice = "pass cost='trace' to confirm that, or read the trace with cost=None"
             doubt = f"the column {column!a} is taken as each request's service time: {advice}"
-        warn(RuntimeWarning, doubt)
+        warn(RuntimeWarning, "assumed costs", doubt)
         methods = self._methods(trace, options["keys"])
         if cost is None and priority is None and not uses_column and not methods:
             return Demands(None, with_literal_keys(trace.without("kinds", "costs")), (0.0, 0.0))
@@ -694,7 +695,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
                 f"with generated keys, nginx takes {', '.join(map(str, methods))} for "
                 f"{'GET' if self._callees is None else 'POST'} when it decides on a retry. Give the trace its keys"
             )
-            warn(AssumptionWarning, message, once=(self, "methods"))
+            warn(AssumptionWarning, "assumed method", message, once=(self, "methods"))
             return {}
         return methods
 
@@ -838,7 +839,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         overload = f", overloaded: utilization {load:.4g} is above 1" if load > 1 else ""
         if not any(self._settings.weights.values()):
             overload = ", all drained"
-        time = units.number_text(self.now)
+        time = units.number_text(self._now)
         policy = f"{type(proxy).__name__}, {self.policy}" if (proxy := self._settings.proxy) else self.policy
         return f"<{type(self).__name__} of {servers}, {policy}, at {time} s, seed {self.seed}{overload}>"
 

@@ -34,6 +34,7 @@ def tabulated(function: Callable[[int], Any], most: int | None) -> Growth:
             shape = math.nan
             warn(
                 AssumptionWarning,
+                "scaled work",
                 f"work({held}) has another shape than work(1), but only its mean is used: the distribution of work(1) "
                 "is scaled to it. Return the same kind of distribution for every number",
             )

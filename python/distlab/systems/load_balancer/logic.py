@@ -261,6 +261,7 @@ def _calls_in(step: Any) -> list[_Call]:
 def _warn_of_state(function: Any) -> None:
     warn(
         AssumptionWarning,
+        "stateful backend",
         f"the backend function {title_of(function)} yielded something else when it ran again for one request, so "
         "its calls may not be those that you intend. It is run from its start with each result, and must keep no "
         "state. Take random numbers from request.rng, or keep state in a dl.Node",

@@ -184,7 +184,10 @@ class Measured:
         1.2
         """
         load = max(map(self._load_at, _overlapping_rates(self._world)), default=math.nan)
-        return load if math.isnan(load) else reported(load, self._load_caveats(), cast("Cluster", self), "offered_load")
+        if math.isnan(load):
+            return load
+        pool = cast("Cluster", self)
+        return reported(load, self._load_caveats(), pool, "offered_load", part=pool._part_name)
 
     def _load_caveats(self) -> list[Caveat]:
         """Return the reasons why the true load may be above the offered load."""

@@ -67,7 +67,7 @@ def _time(value: Any, name: str, bare_unit: str = "s") -> str:
         parts = re.findall(_TIME_PART, value)
         if bare_unit == "ms" and len(parts) > 1:
             message = f"{name}={value!r} is the sum of its parts here, but HAProxy reads only {''.join(parts[0])}"
-            warn(AssumptionWarning, f"{message}. Write it with one unit")
+            warn(AssumptionWarning, "mixed units", f"{message}. Write it with one unit")
         value = f"{sum(int(number) * _UNITS[unit or bare_unit] for number, unit in parts)}ns"
     elif bare_unit == "ms" and re.fullmatch(r"[\d.\se+-]+", str(value)) and value != 0:
         allowed = f'a time with its unit, such as "{value}ms": HAProxy counts milliseconds, and distlab seconds'

@@ -72,7 +72,7 @@ def warn_of_busy_balancers(balancers: str, utilization: float, *, has_hardware: 
     """Warn that the time for each message overloads these balancers."""
     option = "the processor time of hardware=" if has_hardware else "service="
     cause = f"{option} applies to every message, and overloads {balancers} (utilization {utilization:.3g})"
-    warn(RuntimeWarning, f"{cause}. work= sets the service time of the servers")
+    warn(RuntimeWarning, "busy balancer", f"{cause}. work= sets the service time of the servers")
 
 
 def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | None) -> None:
@@ -86,7 +86,7 @@ def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | Non
     if retry.tries != 1 and first < needed / 2 + HOPS * (hop[0] if hop else 0):
         cause = f"without timeout=, a request is sent again after {first:g} s, although its work takes {needed:g} s"
         advice = "Most requests are sent several times, which offered_load() does not count. Set timeout="
-        warn(RuntimeWarning, f"{cause}. {advice}")
+        warn(RuntimeWarning, "early retries", f"{cause}. {advice}")
 
 
 def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: ArrayLike) -> Prediction:

@@ -505,7 +505,7 @@ class MapReduce(Gfs):
                 "no job has run: the workload of MapReduce only reads and appends to its file system. Start a job with "
                 'install({"/in": text}).submit(dl.Job("word_count"), "/in", "/out")'
             )
-            warn(AssumptionWarning, message, once=(self, "no job"))
+            warn(AssumptionWarning, "no job", message, once=(self, "no job"))
 
     def _plan_of(self, number: int) -> Plan:
         """Return the results of a job's tasks. A save lacks them, so a loaded cluster computes them again."""

@@ -701,7 +701,7 @@ class Raft(LeaderCluster):
         waiting = self.pending(kind="timer")
         for node in self._servers:
             clock, due = self._ticks.setdefault(node, (0.0, {}))
-            left = {it["armed"]: it["at"] - self.now for it in waiting if it["dst"] == node}
+            left = {it["armed"]: it["at"] - self._now for it in waiting if it["dst"] == node}
             self._ticks[node] = clock, {armed: due.get(armed, clock + after) for armed, after in left.items()}
 
     def set_timing(

@@ -118,7 +118,7 @@ def words(command: Any) -> str:
 
 
 def _propose(raft: Any, node: str) -> None:
-    at = f"at {number_text(raft.now)} s"
+    at = f"at {number_text(raft._now)} s"
     commands = {
         "kv": ("put", "x", at),
         "counter": ("add", 1),

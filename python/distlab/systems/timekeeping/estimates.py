@@ -84,7 +84,11 @@ def cristian(round_trips: Any, times: Any, min_delay: Any) -> CristianEstimate:
     lacks_unit = isinstance(min_delay, str) and all(isinstance(trip, Real) for trip in round_trips)
     if lacks_unit and least and min(trips) >= max(units.SECOND, 1000 * least):
         advice = f"for milliseconds, write '{min(trips) / units.SECOND:g} ms'"
-        warn(AssumptionWarning, f"round_trips: plain numbers are seconds, but min_delay is only {_ms(least)}; {advice}")
+        warn(
+            AssumptionWarning,
+            "assumed unit",
+            f"round_trips: plain numbers are seconds, but min_delay is only {_ms(least)}; {advice}",
+        )
     estimates = [cristian_estimate(reading, trip, least) for reading, trip in zip(readings, trips, strict=True)]
     rows: list[tuple[object, ...]] = [
         (_ms(trip), time, _shown(setting, notation), f"{_ms(trip / 2)} - {_ms(least)} = {_ms(bound)}")
@@ -117,6 +121,7 @@ def _average(times: Any, round_trips: Any, gamma: Any) -> BerkeleyAverage:
         means = [_shown(mean, notation) for _, _, mean in groups]
         warn(
             AssumptionWarning,
+            "equal groups",
             f"gamma: {len(means)} groups of clocks are equally large. The earliest is used, and gives {means[0]}; "
             f"the latest gives {means[-1]}. To choose a group, pass only its readings",
         )
@@ -157,7 +162,11 @@ def readings_ns(times: list[Any], parameter: str) -> tuple[list[int], _Notation]
     spread = max(by_12) - min(by_12)
     notation: _Notation = "12-hour" if spread <= 3 * _HOUR_NS else "24-hour"
     if spread > _HOUR_NS:
-        warn(AssumptionWarning, f"{parameter}: times that are hours apart are read on a {notation} clock; add am or pm")
+        warn(
+            AssumptionWarning,
+            "ambiguous time",
+            f"{parameter}: times that are hours apart are read on a {notation} clock; add am or pm",
+        )
     return by_12 if notation == "12-hour" else by_24, notation
 
 
@@ -210,7 +219,11 @@ def _by_name(text: str) -> str | dict[str, str]:
         raise ParameterError("times", text, "a different name for each reading, or no names")
     for name in readings:
         if is_setting(name, readings) or re.search(r" (?:and|[0-9]\w*) (?!clock|time)| (?:behind|slow|minus)\b", name):
-            warn(AssumptionWarning, f"times: {name!a} is read as the name of one clock; give each as in 'A=3:00'")
+            warn(
+                AssumptionWarning,
+                "ambiguous name",
+                f"times: {name!a} is read as the name of one clock; give each as in 'A=3:00'",
+            )
     return readings or text
 
 

@@ -219,7 +219,7 @@ def load_and_run(path):
     except dl.SaveFileError:
         return "not loaded"
     with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "only the faults are applied")
+        warnings.filterwarnings("ignore", "unused schedule")
         try:
             plan.apply(pingers()).run(until="2s")
         except (dl.ParameterError, dl.ParameterTypeError, dl.SerializationError, dl.UnknownNode):

@@ -59,6 +59,22 @@ def test_a_timer_that_outlasts_all_runs_is_named_and_fails_no_test(run):
     result.stdout.fnmatch_lines(["*the test passed, but the timer 'expiry' of Lock (30 s) never fired*until=90*"])
 
 
+@pytest.mark.parametrize(
+    ("option", "mark", "count"),
+    [
+        ("ignore::distlab.VacuousWarning", "default:other kind", 0),
+        ("ignore:unproven pass", "default:other kind", 0),
+        ("ignore:other kind", "ignore:unproven pass", 0),
+        ("ignore:other kind", "ignore:::test_", 0),
+        ("ignore:other kind", "ignore:::distlab", 1),
+    ],
+)
+def test_the_warning_of_a_pass_obeys_the_filters_of_the_test(run, option, mark, count):
+    before = f"import pytest\npytestmark = pytest.mark.filterwarnings({mark!r})"
+    result = run("dl.endure(make(dl_seed), until='3s')", "-W", option, before=before, runs=3)
+    result.assert_outcomes(passed=1, warnings=count)
+
+
 def test_the_test_sees_no_output_of_a_copy(run):
     before = "class Loud(Worker):\n    def on_timer(self, cx, name):\n        print(cx.now), super().on_timer(cx, name)"
     body = "dl.endure(make(dl_seed, 29, Loud))\n    times = list(map(float, capsys.readouterr().out.split()))\n    assert times == sorted(times)"
@@ -68,7 +84,7 @@ def test_the_test_sees_no_output_of_a_copy(run):
 def test_code_with_side_effects_runs_once_and_the_pass_says_so(run):
     before = "times = []\nclass Noted(Worker):\n    def on_timer(self, cx, name):\n        times.append(cx.now), super().on_timer(cx, name)"
     result = run("times.clear(), dl.endure(make(dl_seed, 29, Noted))\n    assert times == sorted(times)", before=before)
-    result.assert_outcomes(passed=1, warnings=1)
+    result.assert_outcomes(passed=1, warnings=2)  # the timer that needed a long run has its own
     result.stdout.fnmatch_lines(["*no long run was made, because your code changes 'times'*"])
 
 

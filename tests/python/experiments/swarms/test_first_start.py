@@ -146,5 +146,5 @@ class Armed(dl.Cluster):
     ids=["message injected", "too many writes", "has run"],
 )
 def test_a_first_start_that_cannot_be_withdrawn_is_reported(make):
-    with pytest.warns(dl.VacuousWarning, match="never reached"):
+    with pytest.warns(dl.VacuousWarning, match="no request"), pytest.warns(dl.VacuousWarning, match="never reached"):
         dl.endure(make(), first_crash("n0"), until="1s")

@@ -257,8 +257,9 @@ def test_a_guarantee_that_no_run_checked_warns():
     make = maker(Service, Service, load=LOAD, serves_despite={"crash": {"*": 1}, "pause": {"leader": 1}})
     with pytest.warns(dl.VacuousWarning, match=r"but serves_despite\['pause'\] was never checked[^;]*$"):
         swarm(make, 20)
-    with pytest.warns(dl.VacuousWarning, match=r"serves_despite\['crash'\]"):
+    with pytest.warns(dl.VacuousWarning, match="serves_despite") as caught:
         swarm(make, strategies=["dense"])
+    assert "serves_despite['crash']" in str(caught[0].message)
     assert swarm(make, within=["crash"]).ok
 
 

@@ -18,7 +18,7 @@ def swarm(make, runs, **options):
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("bug", ["split_streams", "short_writes", "thread_switches", "failed_lookups"])
-@pytest.mark.filterwarnings("ignore:endure passed, but a share of the requests")  # true of truncated replies
+@pytest.mark.filterwarnings("ignore:unproven pass.* a share of the requests")  # true of truncated replies
 def test_a_planted_bug_shrinks_to_its_variation_and_replays(bug):
     (failure,) = swarm(partial(varied_store.make, bug=bug), 40, max_failures=1).failures
     least = failure.shrink()
@@ -31,7 +31,7 @@ def test_a_planted_bug_shrinks_to_its_variation_and_replays(bug):
 
 
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:endure passed, but a share of the requests")  # those that meet the planted bug
+@pytest.mark.filterwarnings("ignore:unproven pass.* a share of the requests")  # those that meet the planted bug
 def test_endure_varies_only_without_a_plan():
     def has_errors(seed, plan):
         with varied_store.make(seed, "split_streams") as hosts:

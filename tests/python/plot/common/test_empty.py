@@ -108,7 +108,8 @@ def test_a_plot_without_data_warns_and_says_why(draw, reason):
         ax = draw()
     (warning,) = caught
     assert warning.filename == __file__
-    assert "".join(str(warning.message).split()) in ["".join(it.get_text().split()) for it in ax.texts]
+    text = str(warning.message).removeprefix("nothing to draw: ")
+    assert "".join(text.split()) in ["".join(it.get_text().split()) for it in ax.texts]
     ax.figure.draw_without_rendering()
 
 

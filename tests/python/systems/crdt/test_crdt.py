@@ -12,7 +12,7 @@ SHIPS = ("state", "delta", "operations")
 @pytest.mark.parametrize(
     ("kind", "skew", "value"), [("lww-register", 0, "new"), ("lww-register", 5, "old"), ("mv-register", 5, {"new"})]
 )
-@pytest.mark.filterwarnings("ignore:a clock jump has no effect")  # on the mv-register, which is the claim
+@pytest.mark.filterwarnings("ignore:idle fault. a clock jump")  # on the mv-register, which is the claim
 def test_only_last_writer_wins_loses_a_later_write_under_clock_skew(kind, skew, value):
     register = dl.Crdt(kind, check_invariants=True).skew("n0", offset=skew)
     register.update("n0", "set", "old")

@@ -286,7 +286,7 @@ def test_writes_that_a_history_lacks_are_no_violation(backend, writer):
         assert history.check().ok is None and "'mid' directly" in history.check().reason
 
 
-@pytest.mark.filterwarnings("ignore:history leaves out the requests sent to 'db' directly")
+@pytest.mark.filterwarnings("ignore:incomplete history")
 @pytest.mark.parametrize(("store", "is_direct"), [(dl.Raft, True), (dl.Dynamo, True), (dl.Dynamo, False)])
 def test_a_direct_write_is_only_in_the_history_of_the_system_and_only_for_a_replicated_register(store, is_direct):
     site = dl.System({"web": dl.LoadBalancer(1, backend="db"), "db": store(3)})

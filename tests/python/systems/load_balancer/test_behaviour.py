@@ -270,7 +270,7 @@ def test_the_repr_follows_a_changing_rate(arrivals):
         ({"retry": dl.Retry("50ms", tries=9), "breaker": dl.CircuitBreaker(2, "1min")}, 2, 10.1),
     ],
 )
-@pytest.mark.filterwarnings("ignore:without timeout=")
+@pytest.mark.filterwarnings("ignore:early retries")
 def test_without_a_timeout_a_request_ends_some_time_after_its_last_try(options, tries, seconds):
     pool = instant_pool(2, **options)
     client = pool.client("ann")

@@ -14,7 +14,7 @@ from support.tiers import scaled
 
 
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
+@pytest.mark.filterwarnings("ignore:early retries:RuntimeWarning")
 def test_a_pool_survives_with_drawn_options():
     survives(drawn_pool, scaled(100, 1_000), until="2s")
 

@@ -219,7 +219,7 @@ def test_a_bad_option_is_named(make, parameter):
 
 
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
+@pytest.mark.filterwarnings("ignore:early retries:RuntimeWarning")
 def test_proxies_with_drawn_options_raise_no_alarm():
     first = int(os.environ.get("DISTLAB_CAMPAIGN_SEED", "0"))
     found = survives(drawn_proxies, scaled(30, 2_000), seed=first, until="3s")

@@ -28,7 +28,7 @@ def caught(action):
     with warnings.catch_warnings(record=True, action="always") as issued:
         result = action()
     assert all(warning.filename == __file__ for warning in issued)
-    return result, [line for warning in issued for line in str(warning.message).splitlines()]
+    return result, [str(warning.message).removeprefix("idle option: ") for warning in issued]
 
 
 def requests(options, rate=2_400, *, has_faults=False, seed=1, keys=40):

@@ -22,7 +22,7 @@ def test_cristian_uses_the_shortest_round_trip():
         dl.Cristian.estimate("22ms", times)
 
 
-@pytest.mark.filterwarnings("ignore:gamma. 2 groups")
+@pytest.mark.filterwarnings("ignore:equal groups")
 def test_berkeley_agrees_with_the_protocol():
     offsets = {"master": 0, "m0": 25, "m1": -10, "m2": 35}
     for gamma in (10, 35, 60):

@@ -97,7 +97,7 @@ class Clients:
         return [client for client, reads in unread.items() if reads]
 
     def _send(self, client: str, call: Any) -> None:
-        self.sent.append((self._hosts.now, {"call": {"node": client, "call": call}}))
+        self.sent.append((self._hosts._now, {"call": {"node": client, "call": call}}))
         self._last[client] = self._hosts.call(client, call)
 
     def _is_idle(self, client: str) -> bool:

@@ -57,6 +57,7 @@ class ServerTest:
         """Run and check the test, and return its results."""
         options, given = self._options, self._settings.given
         with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught, self._failing():
+            warnings.simplefilter("always", RuntimeWarning)  # or a worker would pass them on to its caller
             self.cluster = dl.Hosts(
                 {**options.programs, **dict.fromkeys(options.clients)},
                 client=options.client,
@@ -83,7 +84,7 @@ class ServerTest:
             while (now_ns := hosts._world.now) < time_ns:
                 if time.monotonic() > self._deadline:
                     raise TimeIsUpError
-                self._seconds = hosts.run(until=f"{min(time_ns, now_ns + units.SECOND)}ns").now
+                self._seconds = hosts.run(until=f"{min(time_ns, now_ns + units.SECOND)}ns")._now
 
         options, clients = self._options, Clients(hosts, self._options, run_until)
         start_ns, end_ns = options.common.span(nanoseconds(options.warm_up, "warm_up"))

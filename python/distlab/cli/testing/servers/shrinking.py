@@ -74,7 +74,7 @@ def _guesses(test: ServerTest, parts: list[PlanPart]) -> Iterator[list[PlanPart]
     rows = {*map(int, test.verdict.rows), *map(int, test.verdict.culprits)}
     blamed = [dl.Op(test.cluster, row) for row in rows]
     keys = {key for op in blamed for _, key in accesses_of(op._row["call"])}
-    times, end = {op.invoked for op in blamed}, test.verdict._time(test.cluster.now)
+    times, end = {op.invoked for op in blamed}, test.verdict._time(test.cluster._now)
     earlier = [part for part in parts if part.time <= end]
 
     def has_blamed_key(part: PlanPart) -> bool:

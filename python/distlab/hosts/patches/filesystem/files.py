@@ -19,6 +19,7 @@ from operator import index
 from typing import Any, TypeVar
 
 from ....errors import NoEffectWarning
+from ....errors._warn import Notice
 from ...files.disk import in_any_folder, is_any_hosts_file
 from ...files.file_handles import inode_of, revoked, stat_or_none
 from ...files.paths import is_rooted
@@ -196,7 +197,7 @@ def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> 
         f"host {host.name!r} writes the real file {os.fsdecode(path)!r}, which all hosts and runs share, and on which "
         "crashes have no effect. files= of dl.Hosts puts relative paths on each host's disk, and volumes= absolute ones"
     )
-    incarnation.warn_user(NoEffectWarning, message, "files")
+    incarnation.warn_user(Notice(NoEffectWarning, "real file", message))
 
 
 def _close(real: Callable[[int], None], incarnation: Incarnation, /, fd: int) -> None:
