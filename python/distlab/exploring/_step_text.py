@@ -21,13 +21,6 @@ _TEMPLATES = {
     "heal": "the network heals",
 }
 
-_OLD_TEMPLATES = _TEMPLATES | {
-    "deliver": "{to} gets {msg} from {from}",
-    "fire": "timer {timer} of {node} goes off",
-    "call": "{node} is asked {call}",
-}
-"""The wording of version 0.1.0, in which the counterexamples of its files are still printed."""
-
 _PAYLOADS = ("msg", "instead", "timer", "call")
 """The fields of a step that hold protocol data, which is formatted as the receiving node sees it."""
 
@@ -38,9 +31,8 @@ _MAX_CHARS = 200
 class StepText:
     """Formats the data of a node written in Python with ``repr``, and that of a built-in protocol briefly."""
 
-    def __init__(self, in_python: Collection[str], *, old_wording: bool = False) -> None:
+    def __init__(self, in_python: Collection[str]) -> None:
         self._in_python = in_python
-        self._old_wording = old_wording
 
     def rows(
         self, steps: Sequence[Any], replies: Sequence[tuple[int, str, Any, Any]], lost_writes: Mapping[int, int]
@@ -80,10 +72,10 @@ class StepText:
         ((kind, facts),) = step.items()
         node = facts.get("to", facts.get("node"))
         shown = {name: self._data(node, it) if name in _PAYLOADS else _brief(it) for name, it in facts.items()}
-        text: str = (_OLD_TEMPLATES if self._old_wording else _TEMPLATES).get(kind, kind).format(**shown)
+        text: str = _TEMPLATES.get(kind, kind).format(**shown)
         if facts.get("lost"):
             lost = ", ".join(f"{self._data(row[-2], row[-1])} to {row[-2]}" for row in facts["lost"])
-            text += f", and with it is lost {lost}" if self._old_wording else f", which loses {lost}"
+            text += f", which loses {lost}"
         if point := facts.get("crash_point"):
             writes, outputs = max(point["after_write"], 0), max(point["sent"], 0) + point["overtaking"]
             text += f", until a crash within the handler (writes kept: {writes}, outputs sent: {outputs})"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import html
 import inspect
-import json
 import os
 import sys
 import zlib
@@ -18,11 +17,12 @@ import numpy as np
 
 from .. import units
 from .._compat._saved import sealed, unsealed, write_whole
-from .._core import decode, load_data, save_data
+from .._compat.migrations.formats import counterexample_from_json, upgraded_counterexample
+from .._core import load_data, save_data
 from .._support import _deferred
 from .._support._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from ..checkers.records import Trace, table
-from ..errors import ParameterError, ParameterTypeError, SaveFileError
+from ..errors import ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ._regression_test import source
 from ._step_text import StepText
@@ -37,7 +37,6 @@ _LOST_WRITES = "unsynced writes lost"
 
 _COLUMN_TYPES = {"time_ns": "i8", "kind": "u1", "node": "i4", "peer": "i4", "label": "u4", "id": "u8", "cause": "u8"}
 _KIND = "counterexample"
-_FORMAT_1 = "distlab counterexample 1"  # the text format of version 0.1.0
 
 
 class Counterexample:
@@ -67,8 +66,8 @@ class Counterexample:
     before : list
         For a cluster whose nodes had not started yet: the steps by which they start, before the first state.
     replies : list of (int, str, object, object), or None
-        For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None for
-        a file from a version that did not record replies; only the steps of such a file are printed.
+        For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None if
+        they were not recorded; then only the steps are printed.
     clock : str
         For a cluster, the option ``clock`` of the exploration. If it is ``"frozen"``, no time passes in a replay.
     system : object
@@ -93,7 +92,7 @@ class Counterexample:
     """
 
     # The native trace of a cluster's steps, its number of rows before and after each step, the messages' contents, and
-    # the details that a sequence diagram reads (see Trace). Files of earlier versions lack the details, or all four.
+    # the details that a sequence diagram reads (see Trace), or None in place of the details if they are unknown.
     _recording: tuple[Any, ...] | None = None
 
     def __init__(
@@ -212,7 +211,7 @@ class Counterexample:
     def _rows(self) -> tuple[list[list[Any]], list[list[str]]]:
         """Return the steps of a cluster with their replies, and its state after the last one, as rows of text."""
         if self.replies is None:
-            return StepText((), old_wording=True).rows(self.actions, (), {}), []
+            return StepText(()).rows(self.actions, (), {}), []
         text = StepText(self.system._world.python_nodes().keys())
         last = self.lasso if self.closes and self.lasso is not None else -1
         rows = text.rows(self.actions, self.replies, self._lost_writes())
@@ -274,13 +273,13 @@ class Counterexample:
 
     def _recorded_trace(self) -> Trace:
         """Return the trace of a cluster's steps, with the messages' contents and the details that were kept."""
-        if self._recording is None:  # a file of an earlier version has only the steps
+        if self._recording is None:
             self._keep_recording(self.replay())
         assert self._recording is not None
-        raw, _, payloads, *details = self._recording
+        raw, _, payloads, details = self._recording
         arrays = {name: np.asarray(raw[name], dtype) for name, dtype in _COLUMN_TYPES.items()}
         trace = Trace._of({**raw, **arrays, "level": "full"})
-        trace._payloads, trace._details = payloads, details[0] if details else {"steps": []}
+        trace._payloads, trace._details = payloads, details or {"steps": []}
         return trace
 
     def _trace_by_steps(self) -> Trace:
@@ -320,12 +319,11 @@ class Counterexample:
         """Return the counterexample as data. It includes a cluster, but not a specification."""
         names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states", "replies")
         cluster = self.system.save() if self._is_cluster else None
-        clock = {"clock": self.clock} if self.clock == "frozen" else {}
-        data = {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
+        data = {**{name: getattr(self, name) for name in names}, "clock": self.clock, "cluster": cluster}
         if self._recording is not None:
-            raw, ends, payloads, *details = self._recording
+            raw, ends, payloads, details = self._recording
             lists = {name: np.asarray(raw[name], dtype).tolist() for name, dtype in _COLUMN_TYPES.items()}
-            data["recording"] = {**raw, **lists}, ends, bytes(payloads), *map(_details_as_data, details)
+            data["recording"] = {**raw, **lists}, ends, bytes(payloads), details and _details_as_data(details)
         return data
 
     @classmethod
@@ -387,7 +385,7 @@ class Counterexample:
 
 
 def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[type] = ()) -> Counterexample:
-    saved = _of_format_1(content) if content.lstrip().startswith(b"{") else load_data(_KIND, content, nodes)
+    saved = upgraded_counterexample(counterexample_from_json(content) or load_data(_KIND, content, nodes))
     cluster, recording = saved.pop("cluster"), saved.pop("recording", None)
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
@@ -397,18 +395,6 @@ def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[
     return found
 
 
-def _of_format_1(content: bytes) -> dict[str, Any]:
-    """Parse a file of version 0.1.0."""
-    try:
-        saved = json.loads(content)
-        if saved.pop("format") != _FORMAT_1:
-            raise SaveFileError("this is not a saved counterexample")
-        packed = {name: decode(unpacked(saved[name])) for name in ("actions", "states", "before", "calls")}
-        return {**saved, **packed, "cluster": None if saved["cluster"] is None else unpacked(saved["cluster"])}
-    except (AttributeError, KeyError, TypeError, ValueError, zlib.error) as error:
-        if isinstance(error, SaveFileError):
-            raise
-        raise SaveFileError(f"this saved counterexample is damaged: {error}") from error
 
 
 def _pickled(saved: Any) -> Counterexample:

@@ -96,10 +96,7 @@ class Budget(Savable):
 
     def to_data(self) -> dict[str, int | None]:
         """Return the budget as data for the native module."""
-        data = {it.name: getattr(self, it.name) for it in fields(self)}
-        if self.lies == 0:  # omit it, so that the data is as in version 0.1.0
-            del data["lies"]
-        return data
+        return {it.name: getattr(self, it.name) for it in fields(self)}
 
 
 @savable
@@ -245,7 +242,7 @@ class Exploration(Savable):
     graph: StateGraph | None = field(default=None)
     deadlock: bool = False
     vacuous: str | None = None
-    faults: str = "faults that were not recorded"  # in a file of version 0.6.0 or older
+    faults: str = ""
 
     @property
     def complete(self) -> bool:

@@ -14,12 +14,13 @@ from urllib.parse import quote
 
 from .. import units
 from .._compat._saved import write_whole
+from .._compat.migrations.formats import require_unrecorded_live_files, upgraded_live_manifest
 from ..errors import LiveError
 
 __all__ = ["Folder", "Manifest"]
 
 FORMAT = 2
-"""The format of the folders that this version writes. Format 1 records no options, times, logs or history."""
+"""The format of the folders that this version writes."""
 
 _MOUNTS = Path("/proc/self/mountinfo")
 _NO_BOOTS = b"{}"
@@ -83,11 +84,11 @@ class Folder:
         with self._reporting_errors():
             if not self._manifest_file.exists():
                 if self.boots_file.exists() and self.boots_file.read_bytes() != _NO_BOOTS:
-                    raise _missing(self._manifest_file)
+                    raise self.missing(self._manifest_file)
                 return None
             text = self._manifest_file.read_bytes()
         try:
-            data = {"format": 1, **json.loads(text)}
+            data = upgraded_live_manifest(json.loads(text))
             if data["format"] > FORMAT:
                 formats = f"has the format {data['format']}, but this version reads the formats 1 to {FORMAT}"
                 raise LiveError(f"the folder {self.path} {formats}: open it with a later version of distlab")
@@ -103,25 +104,17 @@ class Folder:
             raise LiveError(f"the folder {self.path} was written with {listed}")
 
     def require_files(self, stored: Manifest, local_nodes: Collection[str]) -> None:
-        """Raise :class:`LiveError` if a file of earlier runs is missing. From format 2 on, nodes check their own."""
+        """Raise :class:`LiveError` if a file of earlier runs is missing. The nodes check their own files."""
         with self._reporting_errors():
-            used = {node for node in stored.processes if self.of(node).is_dir() and any(self.of(node).iterdir())}
-            if not self.boots_file.exists():
-                if stored.format > 1 or used:
-                    raise _missing(self.boots_file)
-            elif stored.format == 1:
-                # Every node that has started has a file `stderr`, which a wipe keeps.
-                started = self._started_nodes()
-                for node in stored.processes:
-                    if node in local_nodes and node not in used and node in started:
-                        raise _missing(self.of(node) / "log", ", or wipe() the node first")
+            if stored.format != FORMAT:
+                require_unrecorded_live_files(self, stored.processes, local_nodes)
+            elif not self.boots_file.exists():
+                raise self.missing(self.boots_file)
 
-    def _started_nodes(self) -> set[str]:
-        """Return the names in the file of incarnations of format 1."""
-        try:
-            return set(json.loads(self.boots_file.read_bytes()))
-        except (ValueError, TypeError) as error:
-            raise LiveError(f"{self.boots_file} is damaged: {error}") from None
+    @staticmethod
+    def missing(path: Path, alternative: str = "") -> LiveError:
+        """Return the error for a file of earlier runs that does not exist."""
+        return LiveError(f"{path} is missing, although the cluster has run in this folder: restore it{alternative}")
 
     def write(self, manifest: Manifest) -> None:
         """Create the folders of the nodes, and durably store the manifest."""
@@ -164,8 +157,6 @@ def _create_durably(folder: Path) -> None:
                 os.close(descriptor)
 
 
-def _missing(path: Path, alternative: str = "") -> LiveError:
-    return LiveError(f"{path} is missing, although the cluster has run in this folder: restore it{alternative}")
 
 
 def _differences(stored: Manifest, identity: Mapping[str, Any], options: Mapping[str, Any]) -> Iterator[str]:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from .._compat._saved import write_whole
+from .._compat.migrations.formats import notebook_checksum_files
 from .._support._printable import shell_command
 from . import _manual
 
@@ -20,9 +21,6 @@ __all__ = ["copy"]
 
 _LAB_MODULES = ("jupyterlab", "matplotlib", "anywidget", "pandas", "pytest", "aiohttp", "pysyncobj", "redis")
 """Modules by which to tell that the extra ``lab`` is installed."""
-
-_RELEASED = Path(__file__).with_name("released")
-"""The folder with a list of checksums for each released version, of the notebooks that it came with."""
 
 _Outcome = Literal["added", "replaced", "removed", "current", "kept"]
 
@@ -33,7 +31,7 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
     Each page of the manual becomes a notebook in the subfolder ``manual``. The tutorial and the guide on exam questions
     have cells to run.
 
-    Copying again after an upgrade replaces each notebook that equals that of any released version, or removes it if the
+    Copying again after an upgrade replaces each notebook that is as distlab has written it, or removes it if the
     package no longer has it. Missing notebooks are written again. A notebook with other cells, outputs or metadata is
     kept; one that was only opened and saved counts as unmodified.
 
@@ -65,9 +63,8 @@ def copy(folder: str | Path, *, force: bool = False) -> tuple[list[Path], list[P
 
 def _update(folder: Path, *, force: bool) -> dict[Path, _Outcome]:
     """Bring a folder up to date, and return what happened to each notebook."""
-    # The record of the previous copy also covers versions that were never released.
     record = folder / "manual" / ".checksums"
-    lists = [path for path in (*_RELEASED.glob("*.txt"), record) if path.exists()]
+    lists = [path for path in (*notebook_checksum_files(), record) if path.exists()]
     known = {line for path in lists for line in path.read_text(encoding="utf-8", errors="replace").splitlines()}
     outcomes: dict[Path, _Outcome] = {}
     checksums = []
@@ -97,7 +94,7 @@ def _update(folder: Path, *, force: bool) -> dict[Path, _Outcome]:
 def _checksum(name: str, content: bytes) -> str:
     """Return the line that records a notebook. It omits what an editor changes when it only opens and saves one.
 
-    The lists of released versions hold such lines, so this function must keep its results.
+    Users' folders store such lines, so this function must keep its results.
     """
     # A file that is not a notebook is recorded by its bytes.
     with suppress(AttributeError, KeyError, RecursionError, TypeError, ValueError):

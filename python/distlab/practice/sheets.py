@@ -49,7 +49,7 @@ def draw_sheet(student: str, kinds: Sequence[str], seed: int) -> Sheet:
     """Draw different problems of these kinds. They do not depend on the other students, so the class may change."""
     problems: list[Exercise] = []
     for kind in kinds:
-        # The seeds of released sheets depend on the name with its invisible characters escaped.
+        # A student must get the same problems from a stored seed, so this text never changes.
         candidates = (exercise(kind, drawn) for drawn in _seeds(f"{seed} {kind} {printable(student)}"))
         problems.append(next(new for new in candidates if all(new.data != earlier.data for earlier in problems)))
     return Sheet(student, problems)

@@ -12,6 +12,7 @@ from io import BytesIO
 import pytest
 
 from distlab import notebooks
+from distlab._compat.migrations.formats import notebook_checksum_files
 from distlab.notebooks import _manual, copying
 from support.paths import RELEASES, ROOT
 
@@ -37,7 +38,7 @@ def folder(tmp_path, monkeypatch):
     lists.mkdir()
     folder.mkdir()
     (lists / "old.txt").write_text(f"{OLD_CHECKSUM}  a.ipynb\n{OLD_CHECKSUM}  gone.ipynb\n", newline="\r\n")
-    monkeypatch.setattr(copying, "_RELEASED", lists)
+    monkeypatch.setattr(copying, "notebook_checksum_files", lists.iterdir)
     monkeypatch.setattr(_manual, "notebooks", {"a.ipynb": NEW}.items)
     (folder / "a.ipynb").write_text(json.dumps(OLD))
     return folder
@@ -103,14 +104,14 @@ def test_a_second_run_writes_only_missing_notebooks(folder, capsys):
 
 def test_the_record_of_a_folder_serves_as_the_list_of_its_release(folder, monkeypatch):
     notebooks.copy(folder)
-    shutil.move(folder / "manual" / ".checksums", copying._RELEASED / "new.txt")
+    shutil.move(folder / "manual" / ".checksums", folder.with_name("released") / "new.txt")
     monkeypatch.setattr(_manual, "notebooks", {"a.ipynb": b"newer"}.items)
     assert notebooks.copy(folder) == ([folder / "a.ipynb"], [])
 
 
 def test_every_release_has_its_checksums():
-    assert sorted(path.stem for path in copying._RELEASED.glob("*.txt")) == PINNED, "see CONTRIBUTING.md"
-    for path in copying._RELEASED.glob("*.txt"):
+    assert sorted(path.stem for path in notebook_checksum_files()) == PINNED, "see CONTRIBUTING.md"
+    for path in notebook_checksum_files():
         assert re.fullmatch(r"([0-9a-f]{64}  \S+\.ipynb\n){9,}", path.read_text(encoding="utf-8")), path.name
 
 
@@ -129,5 +130,5 @@ def test_the_checksums_are_those_of_the_released_notebooks(release, tmp_path):
     generator = tmp_path / "python/distlab/notebooks/_manual.py"
     copied = ((path.name, path.read_bytes()) for path in tmp_path.glob("**/notebooks/*.ipynb"))
     written = runpy.run_path(str(generator))["notebooks"]() if generator.exists() else copied
-    listed = (copying._RELEASED / f"{release}.txt").read_text(encoding="utf-8").splitlines()
+    listed = next(path for path in notebook_checksum_files() if path.stem == release).read_text(encoding="utf-8").splitlines()
     assert {copying._checksum(name, content) for name, content in written} == set(listed)

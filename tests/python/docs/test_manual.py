@@ -1,7 +1,6 @@
 """The manual has no dead links, its index lists every page, and its reference and table of formats are complete."""
 
 import importlib
-import json
 import re
 import subprocess
 import sys
@@ -68,26 +67,6 @@ def test_the_index_lists_every_page():
     assert [page for page in pages if f"]({page}) |" not in index] == ["README.md"]
 
 
-def test_the_table_of_plan_formats_has_every_format_that_is_written_or_read(tmp_path):
-    page = (ROOT / "docs" / "guide" / "saving.md").read_text(encoding="utf-8")
-    rows = [int(number) for number in re.findall(r"^\| (\d+) \|", page, re.MULTILINE)]
-    plans = [
-        dl.Plan([("1s", "heal")]),
-        dl.Plan(schedule=dl.EventSchedule([("1s", {"fire": {"node": "n1"}})], until="2s", controls=["timers"])),
-        dl.Plan(variations=["split_streams"]),
-        dl.Plan(after_repair="2s"),
-        dl.Plan(variations=["slow_syncs"]),
-        dl.Plan([("1s", {"crash": {"node": "n0", "handler": "on_call transfer", "after_write": 1}})]),
-        dl.Plan(variations=["partial_sends"]),
-    ]
-    path = tmp_path / "plan.json"
-    written = [json.loads(plan.save(path).read_text(encoding="utf-8"))["format"] for plan in plans]
-    assert written == [f"distlab plan {number}" for number in rows]
-
-    # A new format that has no plan above is noticed here, since it can be read.
-    path.write_text(json.dumps({"format": f"distlab plan {rows[-1] + 1}", "faults": []}), encoding="utf-8")
-    with pytest.raises(dl.SaveFileError, match="newer"):
-        dl.Plan.load(path)
 
 
 def test_only_the_installation_page_names_distlab_to_pip():

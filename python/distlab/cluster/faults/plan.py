@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import wraps
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsIndex, TypeVar,
 
 from ... import units
 from ..._compat._saved import Savable, write_whole
+from ..._compat.migrations.formats import upgraded_plan
 from ..._core import nanoseconds, paired_faults, shrink_plan
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
@@ -65,27 +67,9 @@ Fault = str | Mapping[str, Any]
 
 _Cluster = TypeVar("_Cluster", bound="Cluster")
 
-FORMAT = "distlab plan 1"
+FORMAT = "distlab plan 7"
 
-SCHEDULED_FORMAT = "distlab plan 2"
-"""The format of a plan with a schedule."""
-
-VARIED_FORMAT = "distlab plan 3"
-"""The format of a plan with variations, which may also have a schedule."""
-
-RECOVERY_FORMAT = "distlab plan 4"
-"""The format of a plan with ``after_repair``, which may also have a schedule and variations."""
-
-DISK_FORMAT = "distlab plan 5"
-"""The format of a plan with variations of disks, which may also have all that format 4 has."""
-
-HANDLER_FORMAT = "distlab plan 6"
-"""The format of a plan with a crash in a handler or ordered outputs, which may also have all that format 5 has."""
-
-WRITE_BACK_FORMAT = "distlab plan 7"
-"""The format of a plan with ``"write_back"`` or ``"partial_sends"``, which may also have all that format 6 has."""
-
-_LATER_FORMATS = (RECOVERY_FORMAT, DISK_FORMAT, HANDLER_FORMAT, WRITE_BACK_FORMAT)
+_FIELDS = ("format", "faults", "schedule", "variations", "after_repair")
 
 LOAD_AFTER_REPAIR = units.SECOND
 """The default time for which clients keep sending requests after the last repair, in nanoseconds."""
@@ -225,13 +209,11 @@ class Plan(Savable, list[tuple[float, Any]]):
     def _followed_by(self, load_ns: int, least_ns: int) -> Self:
         """Give this plan other times after the repair, and return it."""
         self._after_repair_ns = load_ns, least_ns
-        if self._after_repair_ns == Plan._after_repair_ns:
-            del self._after_repair_ns  # so that it is saved as earlier versions save it
         return self
 
     @property
     def _sets_after_repair(self) -> bool:
-        return "_after_repair_ns" in vars(self)
+        return self._after_repair_ns != Plan._after_repair_ns
 
     _variations: Mapping[str, int] = {}
     _groups: Sequence[Sequence[str]] = ()  # the targets that have limits of their own, for shrinking
@@ -256,10 +238,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def _varied(self, variations: Mapping[str, int]) -> Self:
         """Give this plan variations in place of its own, and return it."""
-        if variations:
-            self._variations = variations
-        else:
-            vars(self).pop("_variations", None)  # so that it is saved as earlier versions save it
+        self._variations = variations
         return self
 
     def _like(self, other: Plan) -> Self:
@@ -497,17 +476,11 @@ class Plan(Savable, list[tuple[float, Any]]):
         fields = {"format": f'"{FORMAT}"', "faults": _json_lines([at, brief(fault)] for at, fault in self)}
         if (schedule := self.schedule) is not None:
             steps = f'{json.dumps(schedule._options())[:-1]}, "steps": {_json_lines(schedule._json_steps())}}}'
-            fields |= {"format": f'"{SCHEDULED_FORMAT}"', "schedule": steps}
+            fields["schedule"] = steps
         if self._variations:
-            fields |= {"format": f'"{VARIED_FORMAT}"', "variations": json.dumps(self._brief_variations)}
+            fields["variations"] = json.dumps(self._brief_variations)
         if self._sets_after_repair:
-            fields |= {"format": f'"{RECOVERY_FORMAT}"', "after_repair": json.dumps(self.after_repair)}
-        if not self._variations.keys().isdisjoint(OF_DISKS):
-            fields["format"] = f'"{DISK_FORMAT}"'
-        if ORDERED_OUTPUTS in self._variations or any(is_in_handler(fault) for _, fault in self):
-            fields["format"] = f'"{HANDLER_FORMAT}"'
-        if WRITE_BACK in self._variations or PARTIAL_SENDS in self._variations:
-            fields["format"] = f'"{WRITE_BACK_FORMAT}"'
+            fields["after_repair"] = json.dumps(self.after_repair)
         where, lines = Path(path), ",\n".join(f' "{name}": {text}' for name, text in fields.items())
         write_whole(where, f"{{\n{lines}\n}}\n".encode())
         return where
@@ -535,22 +508,14 @@ class Plan(Savable, list[tuple[float, Any]]):
             saved = json.loads(Path(path).read_bytes(), parse_constant=_refuse_constant)
             if not isinstance(saved, dict):
                 raise ValueError('expected an object with "format" and "faults"')
-            found = saved.get("format")
-            if found not in (FORMAT, SCHEDULED_FORMAT, VARIED_FORMAT, *_LATER_FORMATS):
-                if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
+            saved = upgraded_plan(saved)
+            if (found := saved.get("format")) != FORMAT:
+                if isinstance(found, str) and re.fullmatch(r"distlab plan [1-9]\d*", found):
                     raise SaveFileError(f"{path}: written by a newer version")
-                raise ParameterError("format", found, f"{FORMAT!r}, or a later one up to {_LATER_FORMATS[-1]!r}")
-            if found not in _LATER_FORMATS and "after_repair" in saved:
-                raise ParameterError("format", found, f"{RECOVERY_FORMAT!r}, since the plan has after_repair")
-            if found in (FORMAT, SCHEDULED_FORMAT) and "variations" in saved:
-                raise ParameterError("format", found, f"{VARIED_FORMAT!r}, since the plan has variations")
-            if found == FORMAT and "schedule" in saved:
-                raise ParameterError("format", found, f"{SCHEDULED_FORMAT!r}, since the plan has a schedule")
-            if found in _LATER_FORMATS:  # earlier formats ignore other fields
-                for name in saved:
-                    units.exact_choice(name, "field", ("format", "faults", "schedule", "variations", "after_repair"))
-            has_schedule = found == SCHEDULED_FORMAT or "schedule" in saved
-            schedule = EventSchedule._from_json(saved["schedule"]) if has_schedule else None
+                raise ParameterError("format", found, repr(FORMAT))
+            for name in saved:
+                units.exact_choice(name, "field", _FIELDS)
+            schedule = EventSchedule._from_json(saved["schedule"]) if "schedule" in saved else None
             plan = cls(saved.get("faults"), schedule, saved.get("variations"), saved.get("after_repair"))  # type: ignore[arg-type]
             plan._pairs()  # parses every fault, so that invalid ones are reported here
         except SaveFileError:

@@ -61,7 +61,7 @@ class SeededSearch:
         """Record the run that the block makes. If it passes, make the other runs of its seed, and raise their error."""
         objects, run = cluster._view.python_nodes().values(), search.run
         key = repr((search.within, search.beyond, search.scales, sorted({type(node).__name__ for node in objects})))
-        search = replace(search, run=replace(run, rules=doubts.rules), swarm_id=self._id + key)
+        search = replace(search, swarm_id=self._id + key)
         is_users = has_own_nodes(cluster) or cluster._traits.forks_by_replay
         effects = SideEffects(cluster, run.invariants, run.eventually) if is_users else None
         make = _copier(cluster) if is_users else None

@@ -6,16 +6,13 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any
 
-from .rules import CURRENT
-
 __all__ = ["Doubts", "unchecked_guarantee"]
 
 
 class Doubts:
     """The inconclusive checks of the run in a ``with`` block, and of its forks."""
 
-    def __init__(self, *, is_repetition: bool = False, seeks_retries: bool = True, rules: str = CURRENT) -> None:
-        self.rules = rules  # the version whose rules decide which outages fail the run instead
+    def __init__(self, *, is_repetition: bool = False, seeks_retries: bool = True) -> None:
         self.is_repetition = is_repetition  # whether the run is known to have a valid setup, as in shrinking
         self.seeks_retries = seeks_retries  # whether to look for a request that is retried forever
         self.may_probe, self.has_probed = True, False  # the latter only if probes have run users' code

@@ -4,14 +4,14 @@ The same holds for one kind of request, such as the writes of a client whose rea
 
 A node that ``Tolerance(serves_again=)`` names must serve some request. Any other outage counts only if, in a control
 run without faults, every node serves every request of a kind. It is a failure if the node is named. Any other node may
-refuse or time out by design, such as when it is fenced, so that is a warning. ``rules.py`` has the earlier verdicts.
+refuse or time out by design, such as when it is fenced, so that is a warning.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import chain, islice, takewhile
 from typing import Any
 
@@ -25,7 +25,6 @@ from .doubts import Doubts
 from .named_nodes import full_name, named_nodes, receivers
 from .own_requests import declared, generated_probes
 from .probing import CONDITIONAL, CONTROL_ROUNDS, MIN_SUCCESSES, NOT_COPIED, Demand, Probes
-from .rules import RULES
 
 __all__ = ["require_every_node"]
 
@@ -33,7 +32,7 @@ __all__ = ["require_every_node"]
 def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
     """Raise an error if the requests of some node have stopped succeeding for good. ``healed`` is the last repair."""
     doubts, parts, groups = Doubts.current(), cluster._named_parts() or {"": cluster}, named_nodes(cluster)
-    if not (doubts.may_probe and (groups or RULES[doubts.rules].is_probed)):
+    if not doubts.may_probe:
         return
     unchecked = set[str]().union(*groups.values())
     for name, part in parts.items():
@@ -105,7 +104,6 @@ class _Outage:
     probes: Probes
     part: str
     named: set[str]  # the nodes that must serve again
-    roles: dict[str, str] = field(default_factory=dict)  # those of the control run, if the rules need them
 
     def check(self, cluster: Cluster, suspects: list[Demand]) -> set[str]:
         """Probe a fork, or hosts themselves, and report each outage. Return the nodes that have got requests."""
@@ -173,35 +171,23 @@ class _Outage:
             if failed and len(failed) == len(sent):
                 cause = "; some fail without faults too, as if a timeout is too short" * _is_flaky(node, control)
                 doubts.outages.add(outage + cause + remedy)
-        elif not (is_named or self._must_serve(probed, node, is_refused=is_refused)):
+        elif not is_named:
             doubts.outages.add(f"{outage}{': they were refused' * is_refused}, unlike in a run without faults{remedy}")
         elif probed is not cluster and has_default_heals(cluster) and self._recovers_later(probed, suspect):
             doubts.outages.add(f"{name} was served again, but not {within} (set Tolerance(heals=...))")
         else:
             if probed is not cluster:
                 next(self.probes._rounds(cluster, 0))  # for the story
-            has_worked = any(op.is_ok for op in suspect.probes(self._sent(probed, 0)))
             count = f"last {len(failed)}" if len(failed) < len(sent) else len(failed)
-            reason = "worked before the faults" if has_worked else "works without faults"
             raise cluster._violation(
                 "serves again",
-                f"{name} {'must serve again' if is_named else reason}, but none of its {count} "
+                f"{name} must serve again, but none of its {count} "
                 f"{kind}requests succeeded {within} of the last repair"
                 + ", unlike those of other nodes, and unlike in a run without faults"
                 * (not is_stated),
             )
 
-    def _must_serve(self, probed: Cluster, node: str, *, is_refused: bool) -> bool:
-        """Return whether the rules of the run make the outage of a node that is not named a failure."""
-        rules = RULES[Doubts.current().rules]
-        if node in self.roles and self.roles[node] != self._role(probed, node):
-            return False
-        must_respond: bool = vars(probed.tolerance).get("always_responds", True)
-        return must_respond and (rules.refusals_fail if is_refused else rules.timeouts_fail)
 
-    def _role(self, cluster: Cluster, node: str) -> str:
-        part = cluster._part_named(self.part)
-        return str(part.status(node).get("role")) if part.up(node) else ""
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
         return sent_since(cluster._part_named(self.part), since_ns)
@@ -218,8 +204,6 @@ class _Outage:
                     sent = self._sent(control, begin_ns)
                     if all(len(suspect.probes(sent)) >= 2 * MIN_SUCCESSES for suspect in suspects):
                         break
-            if RULES[Doubts.current().rules].new_role_excuses:
-                self.roles.update((suspect.node, self._role(control, suspect.node)) for suspect in suspects)
             kinds = {op.kind for op in sent if op.is_ok}
             Doubts.current().refusals.append(set() < kinds <= {op.kind for op in sent if op.is_refused})
             return sent

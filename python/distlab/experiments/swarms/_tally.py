@@ -173,7 +173,7 @@ class Search:
         that probes have in handlers, so that run is repeated without them.
         """
         # Most runs lose some request, and the search for its retries can cost as much as a short run.
-        doubts = Doubts(seeks_retries=seed < RETRY_STRIDE or not seed % RETRY_STRIDE, rules=self.run.rules)
+        doubts = Doubts(seeks_retries=seed < RETRY_STRIDE or not seed % RETRY_STRIDE)
         doubts.expects_refusals = self.expects_refusals
         patient_ns = max(chosen.until_ns, self.run.healed)
         if chosen.until_ns > self.run.healed and has_default_heals(cluster):
@@ -192,7 +192,7 @@ class Search:
                     outcome = run(seed, cluster, chosen.plan, adversary=chosen.adversary, doubts=doubts)
                 is_at_end = not (outcome.error is None or outcome.is_single_step or was_stopped(outcome.error))
                 if is_at_end and run.healed < patient_ns:
-                    doubts = Doubts(rules=run.rules)
+                    doubts = Doubts()
                 elif is_at_end and outcome.unchecked is not None and doubts.has_probed and doubts.may_probe:
                     doubts.may_probe = False
                 else:

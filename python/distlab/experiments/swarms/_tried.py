@@ -42,13 +42,12 @@ TimerKind = tuple[str, str, bool]
 class Tried:
     """A summary of runs, from which ``untried.py`` derives the report."""
 
-    has_instant_syncs = False  # whether a Disk that the user has given rules out slow syncs; older pickles lack it
-
     def __init__(self) -> None:
         self.timers: dict[TimerKind, int] = {}  # the shortest length in nanoseconds, or -1 once one has fired
         self.lengths: dict[TimerKind, int] = {}  # the shortest length of each of the user's timers
         self.longest: dict[TimerKind, int] = {}  # the longest; "untimed" does not count, as it inflates every backoff
         self.longest_fired: dict[TimerKind, int] = {}  # the longest that fired, if that was a slow timer
+        self.has_instant_syncs = False  # whether a Disk that the user has given rules out slow syncs
         self.events_per_second = 0.0  # the most of any run
         self.lines: Lines | None = {}
         self.hazards: set[str] = set()  # those that are given by name

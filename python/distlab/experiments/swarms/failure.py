@@ -6,14 +6,14 @@ import math
 import os
 import re
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from ... import units
-from ..._compat._saved import Savable, refuse_later, saving_version
+from ..._compat._saved import Savable
 from ..._parallel._progress import progress_bar
 from ..._support import _deferred
 from ..._support._expect import FLAG, expect
@@ -31,11 +31,10 @@ from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors._warn import one_call
 from ...errors.runs import property_title
 from ...units import Duration
-from ..services.rules import RULES, rules_of
 from ..stories.host_diagnostics import Section, diagnostics, host_of
 from ..stories.host_reports import FOUND_BY, is_hosts, without_output
 from .fault_run import violated
-from .replay_code import replay_of, with_rules
+from .replay_code import replay_of
 from .run import Make, Outcome, Run, _not_pickled
 
 if TYPE_CHECKING:
@@ -61,7 +60,6 @@ class Failure(Savable):
     """A run that failed, with everything needed to repeat it.
 
     A notebook shows its :meth:`story` and, once it is shrunk, the diagram that :func:`distlab.plot.sequence` draws.
-    A pickled failure keeps the rules that it broke, and repeats under them in later versions.
 
     Attributes
     ----------
@@ -105,20 +103,8 @@ class Failure(Savable):
     _versions: Versions | None = field(default=None, repr=False, compare=False)  # of the user's code; never saved
 
     def _parts(self) -> dict[str, Any]:
-        optional = ("_diagnostics", "_evident_ns")
-        parts = {name: part for name, part in super()._parts().items() if name != "_versions"}
-        return {name: part for name, part in parts.items() if part is not None or name not in optional}
+        return {name: part for name, part in super()._parts().items() if name != "_versions"}
 
-    @classmethod
-    def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        if not isinstance(run := parts["run"], Run):
-            return super()._made_of(parts)
-        if "rules" not in vars(run):  # it is from 0.7.0 or earlier
-            run = replace(run, rules=rules_of(saving_version()))
-            is_relaxed = parts["broken"] == "serves again" and RULES[run.rules].timeouts_fail
-            parts = {**parts, "replay": with_rules(parts["replay"], run.rules)} if is_relaxed else parts
-        refuse_later("Failure", saving_version(), [] if run.rules in RULES else [f"the rules of {run.rules}"])
-        return super()._made_of({**parts, "run": run})
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)

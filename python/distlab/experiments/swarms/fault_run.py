@@ -49,7 +49,6 @@ from ..services.divergence import describe_divergence
 from ..services.doubts import Doubts
 from ..services.own_requests import declared, for_adversary
 from ..services.partial_outages import require_every_node
-from ..services.rules import CURRENT, RULES
 from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
@@ -80,7 +79,6 @@ def endure(
     invariants: Invariants = True,
     strategies: Sequence[str] | None = None,
     eventually: Any = None,
-    rules: str | None = None,
 ) -> _Cluster:
     """Run a new cluster through faults, repair them all, and check that it recovers.
 
@@ -113,9 +111,6 @@ def endure(
         The ways of choosing random faults, of which the cluster's seed selects one: see :func:`distlab.swarm`.
     eventually : mapping of str to callable, or callables, or callable
         Predicates that must come to hold after the repair: see :func:`distlab.swarm`.
-    rules : {"0.5.0", "0.6.0", "0.7.0", "0.8.0"}, optional
-        The version whose rules decide whether one node's outage is a failure; by default the latest. The ``replay``
-        of an older :class:`Failure` passes it. In a new test, use ``Tolerance(serves_again=)``.
 
     Returns
     -------
@@ -156,7 +151,6 @@ def endure(
     healed = _checked_repair_time(given, until)
     invariants = validate_setup(cluster, healed, invariants)
     chosen, eventually = checked_strategies(strategies), checked_eventually(eventually)
-    rules = CURRENT if rules is None else units.exact_choice(rules, "rules", tuple(RULES))
     within, beyond = canonical_hazards(within), canonical_hazards(beyond)
     drawn = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
     faults, adversary = drawn.plan, drawn.adversary
@@ -166,7 +160,7 @@ def endure(
     VARIATION_RULES.check(cluster, "variations")
     applied, coverage = planned(faults), dict[str, int]()
     schedule = applied.schedule if applied is given else None
-    doubts, log, others = Doubts(rules=rules), current_log(), None
+    doubts, log, others = Doubts(), current_log(), None
     if given is None and log is not None and log.search is not None and log.skip is not Skip.SEARCH:
         search = log.search.like(healed, until is not None, invariants, eventually, within, beyond, chosen)
         others = log.search.around(log, cluster, search, drawn, doubts)
@@ -267,7 +261,6 @@ def run_and_check(
     options: dict[str, Any] = {"until": units.seconds(healed)}
     options |= {} if invariants is True else {"invariants": invariants}
     options |= {"eventually": eventually} if eventually else {}
-    options |= {} if (rules := Doubts.current().rules) == CURRENT else {"rules": rules}
     keep_origin(cluster)
     try:
         with ending_on_quit(), cluster._written("endure", (plan,), options, again):

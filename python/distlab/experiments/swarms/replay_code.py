@@ -16,11 +16,10 @@ from ... import units
 from ..._usercode.syntax import parse
 from ...cluster.replay.journal import RunRecord
 from ...cluster.replay.source import Source, is_complete
-from ..services.rules import CURRENT
 from .fault_run import repair_time
 from .run import Outcome
 
-__all__ = ["replay_of", "with_rules"]
+__all__ = ["replay_of"]
 
 
 def replay_of(outcome: Outcome) -> str:
@@ -33,21 +32,6 @@ def replay_of(outcome: Outcome) -> str:
     return incomplete[0]
 
 
-def with_rules(replay: str, rules: str) -> str:
-    """Return the replay of an earlier version, in whose last call of ``dl.endure`` the rules are named."""
-    try:
-        calls = [line.value for line in parse(replay).body if isinstance(line, ast.Expr)]
-    except SyntaxError:  # it has the user's code for a later Python
-        return replay
-    for call in reversed(calls):
-        if isinstance(call, ast.Call) and ast.unparse(call.func) == "dl.endure" and call.keywords:
-            lines, first = replay.encode().splitlines(keepends=True), call.keywords[0]
-            line = lines[first.lineno - 1]
-            lines[first.lineno - 1] = (
-                line[: first.col_offset] + f"rules={rules!r}, ".encode() + line[first.col_offset :]
-            )
-            return b"".join(lines).decode()
-    return replay
 
 
 def _candidates(outcome: Outcome) -> Iterator[str]:
@@ -74,7 +58,6 @@ def _calling_make(outcome: Outcome, record: RunRecord, source: Source) -> str:
     run = outcome.run
     options: dict[str, object] = {"until": units.seconds(repair_time(outcome.plan, run.healed))}
     options |= {"eventually": run.eventually} if run.eventually else {}
-    options |= {} if run.rules == CURRENT else {"rules": run.rules}
     arguments = source.arguments(
         [outcome.plan], options | ({} if run.invariants is True else {"invariants": run.invariants})
     )

@@ -35,7 +35,6 @@ from ...errors import (
 from ...exploring.exploration import Exploration
 from ..services.control import keep_origin
 from ..services.doubts import Doubts
-from ..services.rules import CURRENT
 from .fault_run import prepare, repair_time, run_and_check, run_plan, violated
 
 __all__ = ["Checkpoints", "Make", "Outcome", "Run"]
@@ -61,7 +60,6 @@ class Run:
     check: Callable[[Cluster], object] | None = None
     invariants: Invariants = True
     eventually: Mapping[str, Callable[..., object]] | None = None
-    rules: str = CURRENT
 
     def __call__(
         self,
@@ -77,7 +75,7 @@ class Run:
         seen: list[dict[str, int]] = []  # empty until the faults are scheduled
         result: object = None
         unchecked: RunRecord | None = None
-        doubts = doubts or Doubts(is_repetition=True, rules=self.rules)
+        doubts = doubts or Doubts(is_repetition=True)
         try:
             healed = repair_time(plan, self.healed)
             with doubts:
@@ -126,7 +124,7 @@ class Run:
 
     def without_functions(self) -> Run:
         """Return a stub that raises an error when it is repeated."""
-        return Run(_not_pickled, self.healed, rules=self.rules)
+        return Run(_not_pickled, self.healed)
 
 
 def _not_pickled(seed: int) -> Cluster:
@@ -173,7 +171,7 @@ class Checkpoints:
             return self._end
         try:
             # A repetition leaves out the control runs that only explain a result.
-            with Doubts(is_repetition=True, rules=self._run.rules):
+            with Doubts(is_repetition=True):
                 run_plan(cluster, plan, self._criteria, stop_ns=stop_ns, eventually=self._run.eventually)
             if self._run.check is not None and stop_ns is None:
                 cluster._swarm.writes_replays = True  # the check may read a replay

@@ -174,8 +174,7 @@ class Swarm(Savable):
     def _parts(self) -> dict[str, Any]:
         parts = super()._parts()
         parts.pop("_remark", None)
-        optional = ("errors", "strategies", "stopped", "untried")
-        return {name: it for name, it in parts.items() if it or name not in optional}
+        return parts
 
     def _repr_html_(self) -> str:
         rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
@@ -245,7 +244,7 @@ def swarm(
     strategies : sequence of str, optional
         The strategies to mix; by default all that the fault model allows.
 
-        - ``"random"``: a few kinds of faults at random times. ``["random"]`` gives the swarm of version 0.3.0.
+        - ``"random"``: a few kinds of faults at random times.
         - ``"dense"``: frequent and short faults, with instant restarts.
         - ``"late"``: messages and duplicates that outlast the protocol's timeouts. It needs the hazard ``"delay"``.
           For hosts: outages that take about half of the run or more, preferably of the leader.

@@ -7,7 +7,7 @@ import linecache
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ... import units
 from ..._compat._saved import Savable, savable
@@ -144,8 +144,6 @@ class Untried(Savable):
     packages: list[str] | None = None
     runs: list[str] | None = None
 
-    def _parts(self) -> dict[str, Any]:
-        return {name: part for name, part in super()._parts().items() if part is not None or not hasattr(Untried, name)}
 
     def _sections(self) -> dict[str, Sequence[object] | None]:
         of_hosts: dict[str, Sequence[object] | None] = {

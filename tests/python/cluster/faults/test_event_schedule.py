@@ -117,11 +117,10 @@ def test_a_request_that_is_not_a_literal_is_not_saved(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-def test_only_a_plan_with_a_schedule_has_file_format_2(tmp_path):
+def test_the_file_of_a_plan_without_a_schedule_has_only_its_faults(tmp_path):
     plain = json.loads(dl.Plan(list(full_plan())).save(tmp_path / "plain.json").read_bytes())
-    assert plain == {"format": "distlab plan 1", "faults": [list(it) for it in FAULTS]}
+    assert plain == {"format": "distlab plan 7", "faults": [list(it) for it in FAULTS]}
     assert dl.Plan.load(tmp_path / "plain.json").schedule is None
-    assert json.loads(full_plan().save(tmp_path / "full.json").read_bytes())["format"] == "distlab plan 2"
 
 
 @pytest.mark.parametrize(
@@ -231,13 +230,6 @@ def load_and_run(path):
 def test_a_field_of_the_wrong_type_is_refused(field):
     with pytest.raises(dl.ParameterError, match=f"whose {next(iter(field))!r} is"):
         dl.EventSchedule([(0.1, {"deliver": PING | field})], until=1)
-
-
-def test_a_schedule_in_a_file_of_format_1_is_refused(tmp_path):
-    path = full_plan().save(tmp_path / "plan.json")
-    path.write_text(path.read_text().replace("plan 2", "plan 1"))
-    with pytest.raises(dl.SaveFileError, match="the plan has a schedule"):
-        dl.Plan.load(path)
 
 
 def test_a_step_cannot_be_shifted_before_0():

@@ -1,7 +1,6 @@
 """Variations as a part of plans and fault models."""
 
 import copy
-import json
 import pickle
 from dataclasses import replace
 
@@ -23,14 +22,6 @@ def test_copies_files_and_code_keep_variations(tmp_path, schedule, variations):
     assert all(name in repr(plan) and name in plan._repr_html_() for name in plan.variations)
 
 
-def test_plans_and_tolerances_without_variations_are_saved_as_before(tmp_path):
-    plan = dl.Plan(dl.Plan(FAULTS, variations=True), variations=False)
-    saved = json.loads(plan.save(tmp_path / "plan").read_text())
-    assert list(saved) == ["format", "faults"] and saved["format"] == "distlab plan 1"
-    assert b"variations" not in pickle.dumps([plan, dl.Tolerance()])
-    (tmp_path / "plan").write_text(json.dumps(saved | {"variations": ["loop_lag"]}))
-    with pytest.raises(dl.SaveFileError, match="distlab plan 3"):
-        dl.Plan.load(tmp_path / "plan")
 
 
 def test_a_tolerance_keeps_its_variations():

@@ -217,3 +217,21 @@ def test_a_plan_is_applied_atomically():
 def test_an_exception_in_the_shrink_predicate_propagates():
     with pytest.raises(ZeroDivisionError):
         plan_of().shrink(lambda plan: 1 / 0)
+
+
+@pytest.mark.parametrize("number", range(1, 8))
+def test_every_format_is_read_and_the_newest_is_written(number, tmp_path):
+    path, fields = tmp_path / "plan.json", {"faults": [[1, "heal"]], "variations": ["slow_syncs"], "after_repair": 2}
+    path.write_text(json.dumps({"format": f"distlab plan {number}", **fields}))
+    plan = dl.Plan.load(path)
+    assert plan == dl.Plan(**fields)
+    assert json.loads(plan.save(path).read_text())["format"] == "distlab plan 7"
+
+
+def test_only_the_formats_that_allowed_other_fields_ignore_them(tmp_path):
+    path, fields = tmp_path / "plan.json", {"faults": [[1, "heal"]], "comment": "mine"}
+    path.write_text(json.dumps({"format": "distlab plan 3", **fields}))
+    assert list(dl.Plan.load(path)) == [(1, "heal")]
+    path.write_text(json.dumps({"format": "distlab plan 4", **fields}))
+    with pytest.raises(dl.SaveFileError, match="comment"):
+        dl.Plan.load(path)

@@ -173,7 +173,6 @@ def test_a_crash_splits_a_broadcast_if_the_fault_model_names_that(origin, tmp_pa
     failure = dl.swarm(make, max_failures=1).failures[0].shrink()
     assert (failure.broken, len(failure.plan.episodes)) == ("converges", 1)
     failure.plan.save(tmp_path / "plan.json")
-    assert "distlab plan 7" in (tmp_path / "plan.json").read_text()
     with pytest.raises(dl.InvariantViolation, match="converge"):
         dl.endure(broadcast(failure.seed, origin), dl.Plan.load(tmp_path / "plan.json"))
     reliable = dl.swarm(partial(make, relays_to=("a", "b")), runs=30)

@@ -1,6 +1,5 @@
 """A plan names the write of a handler after which a node crashes. Such a crash repeats, shrinks, and is told."""
 
-import json
 import pickle
 
 import pytest
@@ -127,7 +126,6 @@ def test_only_handlers_in_python_are_interrupted():
 
 def test_a_plan_with_a_crash_point_is_saved_in_a_format_of_its_own(tmp_path):
     path = (plan := point(of=2)).save(tmp_path / "plan.json")
-    assert json.loads(path.read_text())["format"] == "distlab plan 6"
     assert dl.Plan.load(path) == pickle.loads(pickle.dumps(plan)) == eval(plan.to_code()) == plan
 
 

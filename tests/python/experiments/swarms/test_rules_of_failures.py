@@ -1,14 +1,15 @@
-"""Only ``serves_again=`` fails one node's outage, but a saved failure repeats under the rules of its version."""
+"""Only ``serves_again=`` fails one node's outage, and a stored failure repeats whichever version has found it."""
 
 import pickle
 import sys
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import pytest
 
 import distlab as dl
+from distlab._compat.migrations.replays import upgraded_replay
+from support.paths import RELEASES
 
 SAVED = Path(__file__).parents[3] / "cases" / "failures"
 
@@ -47,36 +48,52 @@ def restart():
     return dl.Plan().at("1s").crash("n0", duration="0.1s").plan
 
 
-@pytest.mark.parametrize(
-    ("node", "strict"), [(Replica, ["0.6.0"]), (TimingOut, ["0.6.0", "0.7.0"]), (Fenced, ["0.7.0"])]
-)
-def test_an_outage_of_one_node_fails_only_if_it_is_named_or_under_the_rules_that_said_so(node, strict):
+@pytest.mark.parametrize("node", [Replica, TimingOut, Fenced])
+def test_an_outage_of_one_node_fails_only_if_it_is_named(node):
     with pytest.raises(dl.InvariantViolation, match="n0 must serve again"):
         dl.endure(replicas(node, serves_again="n0"), restart())
-    dl.endure(replicas(node), restart(), rules="0.5.0")
-    for rules in None, "0.6.0", "0.7.0":
-        fails = pytest.raises(dl.InvariantViolation, match="n0 worked before the faults")
-        with fails if rules in strict else pytest.warns(dl.VacuousWarning, match=r"serves_again=\['n0'\]"):
-            dl.endure(replicas(node, serves_again="n1"), restart(), rules=rules)
+    with pytest.warns(dl.VacuousWarning, match=r"serves_again=\['n0'\]"):
+        dl.endure(replicas(node, serves_again="n1"), restart())
 
 
-@pytest.mark.parametrize(("name", "node"), [("refusals-0.6.0", Replica), ("swarm-with-timeouts-0.7.0", Fenced)])
+@pytest.mark.parametrize(
+    ("name", "node"),
+    [("refusals-0.6.0", Replica), ("swarm-with-timeouts-0.7.0", Fenced), ("rules-of-0.7.0-saved-by-0.8.0", Fenced)],
+)
 def test_a_failure_of_an_earlier_version_repeats_also_after_it_is_saved_again(name, node, monkeypatch):
     monkeypatch.setattr(sys.modules["__main__"], "make", partial(replicas, node), raising=False)
     saved = pickle.loads((SAVED / f"{name}.pickle").read_bytes())
     opened = saved.failures[0] if isinstance(saved, dl.Swarm) else saved
     again = pickle.loads(pickle.dumps(opened))
     assert again.replay == opened.replay
-    for failure in opened, again, again.shrink(faults_only=True):
+    shrunk = again.shrink(faults_only=True)
+    assert shrunk.is_shrunk
+    for failure in opened, again, shrunk:
         assert failure.story().steps
-        with pytest.raises(dl.InvariantViolation, match="unlike those of other nodes"):
+        with pytest.raises(dl.InvariantViolation, match="must serve again"):
             exec(failure.replay, {"__name__": "__main__", node.__name__: node})
 
 
-def test_a_new_failure_saves_its_rules_and_unknown_rules_are_refused():
-    failure = dl.swarm(partial(replicas, Replica, serves_again="*"), until="1s", max_failures=1).failures[0]
-    assert vars(failure.run.without_functions())["rules"] == "0.8.0"
-    with pytest.raises(dl.SaveFileError, match=r"the rules of 9\.0\.0"):
-        pickle.loads(pickle.dumps(replace(failure, run=replace(failure.run, rules="9.0.0"))))
-    with pytest.raises(dl.ParameterError, match=r"rules.*0\.7\.0"):
-        dl.endure(replicas(Replica), rules="strict")
+def test_the_replays_of_a_stored_scorecard_repeat_their_failures():
+    scorecard = pickle.loads((RELEASES / "71c013bc/files/pickles/scorecard.pickle").read_bytes())
+    failures = [score.failure for score in scorecard.scores if score.failure]
+    assert any("script_messages" in failure.replay for failure in failures)
+    for failure in failures:
+        with pytest.raises(dl.InvariantViolation) as raised:
+            exec(failure.replay, {"__name__": "replay"})
+        assert raised.value.invariant == failure.broken
+
+
+def test_a_stored_replay_gets_the_present_names_outside_of_the_users_code():
+    own = "class Mine(dl.Node):\n    def beat(self, cluster):\n        cluster.beat(retry=1)\n"
+    stored = """cluster = dl.Chain(['é'], detector=dl.Told('1ms'), retry='5ms')
+cluster.at('1s').mend('a', 'b').fates('a', 'b', fates=['lost'])
+dl.LoadBalancer(retry=dl.Retry()), other.weather(retry=1), 'cluster.strike()'
+dl.endure(cluster, plan, until=1.0, rules='0.6.0')
+"""
+    present = """cluster = dl.Chain(['é'], detector=dl.PerfectDetector('1ms'), timeout='5ms')
+cluster.at('1s').restore_link('a', 'b').script_messages('a', 'b', outcomes=['lost'])
+dl.LoadBalancer(retry=dl.Retry()), other.weather(retry=1), 'cluster.strike()'
+dl.endure(cluster, plan, until=1.0)
+"""
+    assert upgraded_replay(own + stored) == own + present

@@ -1,0 +1,93 @@
+"""Reads the earlier formats of plans, counterexamples, live folders and course folders.
+
+These files have the number of a format, or a checksum, in place of a version.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import zlib
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from ..._core import decode
+from ...errors import LiveError, SaveFileError
+from . import Parts, step
+
+if TYPE_CHECKING:
+    from ...live.folder import Folder
+
+_PLAN_FORMATS = [f"distlab plan {number}" for number in range(1, 8)]
+"""Each of these formats only adds fields or values to the one before it."""
+
+_PLAN_FIELDS = ("faults", "schedule", "variations", "after_repair")
+
+
+def upgraded_plan(saved: Parts) -> Parts:
+    """Return the JSON object of a plan in format 7, if it has an earlier format."""
+    if (found := saved.get("format")) not in _PLAN_FORMATS:
+        return saved
+    if found in _PLAN_FORMATS[:3]:  # these allowed other fields, and ignored them
+        saved = {name: saved[name] for name in _PLAN_FIELDS if name in saved}
+    return {**saved, "format": _PLAN_FORMATS[-1]}
+
+
+def counterexample_from_json(content: bytes) -> Parts | None:
+    """Return the parts of a counterexample in the text format of 0.1.0, or None if the file is no such text."""
+    if not content.lstrip().startswith(b"{"):
+        return None
+    try:
+        saved = json.loads(content)
+        if saved.pop("format") != "distlab counterexample 1":
+            raise SaveFileError("this is not a saved counterexample")
+        packed = {name: decode(_unpacked(saved[name])) for name in ("actions", "states", "before", "calls")}
+        return {**saved, **packed, "cluster": None if saved["cluster"] is None else _unpacked(saved["cluster"])}
+    except SaveFileError:
+        raise
+    except (AttributeError, KeyError, TypeError, ValueError, zlib.error) as error:
+        raise SaveFileError(f"this saved counterexample is damaged: {error}") from error
+
+
+def upgraded_counterexample(saved: Parts) -> Parts:
+    """Return the parts of a counterexample, with None for the details of a recording that has none."""
+    if (recording := saved.get("recording")) is not None and len(recording) == 3:
+        return {**saved, "recording": (*recording, None)}
+    return saved
+
+
+def _unpacked(text: str) -> bytes:
+    return zlib.decompress(base64.b85decode(text))
+
+
+@step("Exploration", "0.6.0")
+def _add_unknown_faults(parts: Parts) -> None:
+    parts.setdefault("faults", "faults that were not recorded")
+
+
+def upgraded_live_manifest(data: Any) -> Parts:
+    """Return the manifest of a live folder with its format. Format 1 records no format, options, times or history."""
+    return {"format": 1, "options": None, **data}
+
+
+def require_unrecorded_live_files(folder: Folder, processes: Sequence[str], local_nodes: Collection[str]) -> None:
+    """Raise ``LiveError`` if a live folder of format 1 lacks a file. Its nodes cannot check that themselves."""
+    # Every node that has started has a file `stderr`, which a wipe keeps.
+    used = {node for node in processes if folder.of(node).is_dir() and any(folder.of(node).iterdir())}
+    if not folder.boots_file.exists():
+        if used:
+            raise folder.missing(folder.boots_file)
+        return
+    try:
+        started = set(json.loads(folder.boots_file.read_bytes()))
+    except (ValueError, TypeError) as error:
+        raise LiveError(f"{folder.boots_file} is damaged: {error}") from None
+    for node in processes:
+        if node in local_nodes and node in started and node not in used:
+            raise folder.missing(folder.of(node) / "log", ", or wipe() the node first")
+
+
+def notebook_checksum_files() -> Iterator[Path]:
+    """Yield a file for each release, with the checksums of its notebooks. A course folder may have lost its own."""
+    return Path(__file__).with_name("notebooks").glob("*.txt")

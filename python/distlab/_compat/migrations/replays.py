@@ -1,0 +1,143 @@
+"""Upgrades stored failures, and the programs in them that repeat a run."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ..._usercode.syntax import parse
+from . import Parts, step
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster
+    from ...experiments.swarms.run import Make
+
+_CLASSES = {"Told": "PerfectDetector"}
+
+_METHODS = {
+    "beat": "send_heartbeats",
+    "fates": "script_messages",
+    "hand_over": "transfer_leadership",
+    "mend": "restore_link",
+    "strike": "apply_fault",
+    "weather": "degrade_link",
+}
+
+_PARAMETERS: Mapping[str, Mapping[str, str]] = {
+    "ActiveReplication": {"retry": "timeout"},
+    "Bank": {"accounts": "nodes"},
+    "Berkeley": {"members": "nodes", "patience": "timeout"},
+    "Chain": {"retry": "timeout"},
+    "Cristian": {"clients": "nodes", "least_way": "min_delay", "most_delay": "max_delay"},
+    "Dsm": {"machines": "nodes", "retry": "timeout"},
+    "Generals": {"wait": "timeout"},
+    "Gfs": {"chunkservers": "nodes", "retry": "timeout"},
+    "Heartbeats": {"every": "heartbeat"},
+    "Job": {"attempts": "tries"},
+    "MapReduce": {"machines": "nodes", "retry": "timeout"},
+    "Ntp": {"upstreams": "nodes"},
+    "Pbft": {"two_faced": "equivocate"},
+    "Phi": {"every": "heartbeat", "least": "min_deviation"},
+    "PrimaryBackup": {"retry": "timeout"},
+    "Raft": {"retry": "timeout"},
+    "Rpc": {"clients": "nodes"},
+    "Spanner": {"attempts": "tries"},
+    "Swim": {"every": "heartbeat", "patience": "max_health_multiplier"},
+    "Tcp": {"least": "min_rto", "most": "max_rto", "repeats": "data_retries", "tries": "syn_retries"},
+    "ThreePhaseCommit": {"participants": "nodes", "retry": "timeout"},
+    "Timeout": {"every": "heartbeat"},
+    "Transactions": {"attempts": "tries", "retry": "timeout"},
+    "TrueTime": {"daemons": "nodes", "patience": "timeout"},
+    "TwoPhaseCommit": {"participants": "nodes", "retry": "timeout"},
+    "append": {"attempts": "tries"},
+    "call": {"attempt": "timeout"},
+    "script_messages": {"fates": "outcomes"},
+    "settle": {"most": "max_events"},
+    "workload": {"machines": "clients", "nodes": "clients"},
+}
+"""The present name of each renamed parameter, by the name of its class or method."""
+
+_UNNAMED_OUTAGE = re.compile(r" (worked before the faults|works without faults), but none of its ")
+"""Matches the detail of an outage of one node that ``serves_again`` did not name."""
+
+_SERVES_AGAIN = b"""from dataclasses import replace
+
+cluster.tolerance = replace(cluster.tolerance, serves_again="*")
+"""
+
+
+class _Edit(NamedTuple):
+    """A replacement within a line of a program. Columns count bytes, as in a syntax tree."""
+
+    line: int
+    start: int
+    end: int
+    text: bytes
+
+
+@step("Failure", "0.8.0")
+def _upgrade_failure(parts: Parts) -> None:
+    """Use the present names, and state the rule that 0.6.0 and 0.7.0 applied by default, if the run has broken it."""
+    needs_rule = parts["broken"] == "serves again" and _UNNAMED_OUTAGE.search(parts["detail"]) is not None
+    parts["replay"] = upgraded_replay(parts["replay"], serves_again=needs_rule)
+    if hasattr(run := parts["run"], "make"):
+        make = _with_present_keywords(run.make)
+        parts["run"] = replace(run, make=partial(serving_again, make) if needs_rule else make)
+
+
+def serving_again(make: Make, seed: int) -> Cluster:
+    """Return the cluster for a seed, in which every node must serve again. Upgraded failures refer to this function."""
+    cluster = make(seed)
+    cluster.tolerance = replace(cluster.tolerance, serves_again="*")
+    return cluster
+
+
+def _with_present_keywords(make: Any) -> Any:
+    """Rename the keywords of a partial application of one of distlab's classes."""
+    if not isinstance(make, partial) or not str(getattr(make.func, "__module__", "")).startswith("distlab."):
+        return make
+    present = _PARAMETERS.get(make.func.__name__, {})
+    return partial(make.func, *make.args, **{present.get(name, name): value for name, value in make.keywords.items()})
+
+
+def upgraded_replay(replay: str, *, serves_again: bool = False) -> str:
+    """Return a stored program with the present names. The user's classes and functions in it stay as they are."""
+    with suppress(SyntaxError):  # it has the user's code for a later Python
+        definitions = (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
+        statements = [statement for statement in parse(replay).body if not isinstance(statement, definitions)]
+        edits = [edit for statement in statements for node in ast.walk(statement) for edit in _edits(node)]
+        if serves_again:
+            runs = [statement for statement in statements if ast.unparse(statement).startswith("dl.endure(cluster")]
+            edits += [_Edit(run.lineno, 0, 0, _SERVES_AGAIN) for run in runs[-1:]]
+        lines = replay.encode().splitlines(keepends=True)
+        for number, start, end, text in sorted(edits, reverse=True):
+            lines[number - 1] = lines[number - 1][:start] + text + lines[number - 1][end:]
+        return b"".join(lines).decode()
+    return replay
+
+
+def _edits(node: ast.AST) -> Iterator[_Edit]:
+    """Yield the edits for a call of a name in ``dl``, or of a method of the cluster or of one of its handles."""
+    if not (isinstance(node, ast.Call) and isinstance(called := node.func, ast.Attribute)):
+        return
+    if (root := re.split(r"\W", ast.unparse(called))[0]) not in ("dl", "cluster"):
+        return
+    name = (_CLASSES if root == "dl" else _METHODS).get(called.attr, called.attr)
+    line, end = _end(called)
+    yield _Edit(line, end - len(called.attr), end, name.encode())
+    for keyword in node.keywords:
+        start = keyword.col_offset
+        if keyword.arg in (present := _PARAMETERS.get(name, {})):
+            yield _Edit(keyword.lineno, start, start + len(keyword.arg), present[keyword.arg].encode())
+        elif (name, keyword.arg) == ("endure", "rules"):
+            yield _Edit(keyword.lineno, start - len(", "), _end(keyword)[1], b"")
+
+
+def _end(node: ast.expr | ast.keyword) -> tuple[int, int]:
+    """Return the line and the column at which a parsed node ends."""
+    return node.end_lineno or node.lineno, node.end_col_offset or node.col_offset
