@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-versions test-rust test-python test-released lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs crates wheel browser-wheel browser-site bench clean
+.PHONY: help demo test test-all test-versions test-rust test-python lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs crates wheel browser-wheel browser-site bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -12,7 +12,7 @@ LAB_FLAGS ?=
 BIN := .venv/bin
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
-PYTHON_CODE := conftest.py python examples notebooks tests docs benches browser .ci/backend.py .ci/released $(shell grep -ls '^.!.*python' .ci/*)
+PYTHON_CODE := conftest.py python examples notebooks tests docs benches browser .ci/backend.py $(shell grep -ls '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
 # With huge pages, the allocator of rustc causes far fewer page faults.
@@ -53,9 +53,6 @@ test-rust: $(CORE)
 test-python: $(CORE) .venv/extra-suite
 	.ci/browser
 	$(BIN)/python -m pytest $(PYTEST_FLAGS)
-
-test-released: $(CORE) .venv/extra-dev ## run the tests of the last release, or of RELEASE=, that have since been changed or deleted
-	$(BIN)/python .ci/released-tests $(RELEASE) -- $(PYTEST_FLAGS)
 
 lint: lint-python lint-rust ## run every linter and type checker
 

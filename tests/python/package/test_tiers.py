@@ -12,7 +12,7 @@ from support.paths import ROOT
 
 
 def selected(tier):
-    files = ["tests/python/package/test_released.py", "tests/python/docs/test_notebooks.py", "docs/guide"]
+    files = ["tests/python/promises", "tests/python/docs/test_notebooks.py", "docs/guide"]
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "-n0", *files]
     listed = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"DISTLAB_TESTS": tier}, text=True)
     return [line for line in listed.splitlines() if "::" in line]
