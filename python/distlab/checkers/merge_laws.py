@@ -16,6 +16,7 @@ from .. import units
 from .._compat._saved import Savable
 from .._support._expect import CALLABLE, NONE, expect
 from ..errors import ParameterError, PropertyViolation, VacuousWarning, warn
+from ..errors._warn import one_call
 
 __all__ = ["MergeLaws", "check_merge"]
 
@@ -71,6 +72,7 @@ class MergeLaws(Savable):
         return found or self.vacuous or f"{', '.join(LAWS)}: no violation in {self.cases:,} cases"
 
 
+@one_call
 def check_merge(
     make: Callable[..., Any],
     update: Callable[[Any, str, Random], Any],

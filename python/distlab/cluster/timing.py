@@ -10,7 +10,6 @@ from .. import units
 from .._core import nanoseconds
 from .._support._caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..errors import ParameterError, ParameterTypeError
-from ..errors._warn import one_call
 from ..errors.guesses import explains_options, suggests_options
 from ..units import Duration
 from .faults import watching
@@ -259,7 +258,6 @@ class Timed(ClusterInterface):
         while self._scheduled:
             self._run(max(self._scheduled[0][0], self._world.now), False)
 
-    @one_call
     def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
         self._require_runnable()
         journal = self._journal
@@ -275,7 +273,7 @@ class Timed(ClusterInterface):
                     action(self)
             journal.is_between = True
             journal.is_between = run(time_ns)
-        self._after_run()
+            self._after_run()
         return journal.is_between
 
     def at(self, time: Duration) -> Schedule:

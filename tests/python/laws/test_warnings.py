@@ -233,3 +233,14 @@ def test_only_the_users_own_reading_of_the_time_has_its_caveat():
     calls = [lambda: repr(raft), raft.plot, load.plot, *(lambda read=read: read(raft) for read in found.values())]
     assert [text for call in calls for text in ask(call).warnings if text.startswith("Deadline reached")] == []
     assert kinds_of(recorded(lambda: raft.now)) == ["deadline reached"]
+
+
+class Serving(dl.Node):
+    def on_call(self, cx, op, call):
+        if op % 100 == 0:
+            equal_groups()
+        cx.reply(op, None)
+
+
+def test_a_search_of_many_runs_gives_a_reason_once():
+    assert kinds_of(recorded(dl.Cluster.of([Serving()], service="1ms").capacity)).count("equal groups") == 1

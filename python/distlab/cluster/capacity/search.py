@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ... import units
 from ..._support._caveats import LOWER_BOUND, NO_STEADY_STATE, Caveat, reported
 from ...errors import ParameterError
+from ...errors._warn import one_call
 from ...errors.vacuous import quietly
 from . import bottleneck
 from .loads import POOL_KINDS, TREND_BATCHES, ClosedLoop, Point, Precision, drain
@@ -49,6 +50,7 @@ _NO_COSTS = (
 )
 
 
+@one_call
 def find_capacity(cluster: Cluster, arguments: Sequence[Any], options: Mapping[str, Any]) -> Capacity:
     """Measure a fork of a cluster under the workload with these arguments."""
     _validate(cluster, arguments, options)
