@@ -17,7 +17,7 @@ from support.platforms import needs, needs_threads
 
 
 def test_version_imports_no_command():
-    code = "import sys, distlab.__main__ as it; it.main(['--version']); assert 'distlab.cluster' not in sys.modules"
+    code = "import sys, distlab.__main__; distlab.cli.commands.main(['--version']); assert 'distlab.cluster' not in sys.modules"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == f"distlab {dl.__version__}\n"
 
 

@@ -75,7 +75,7 @@ def test_the_chosen_server_may_crash_at_once():
 
 def commitment(protocol=dl.TwoPhaseCommit, participants=2, **options):
     """Return a cluster with one pending transaction, whose client does not retry."""
-    cluster = protocol(participants, retry=None, **options)
+    cluster = protocol(participants, timeout=None, **options)
     cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
     return cluster
 

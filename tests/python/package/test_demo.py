@@ -5,13 +5,14 @@ import sys
 
 import pytest
 
-import distlab.__main__ as demo
+from distlab.cli import demo
+from distlab.cli.commands import main
 
 
 @pytest.mark.thorough
 def test_plots_are_written_to_the_given_folder(tmp_path, capsys):
     out, before = tmp_path / "new" / "out", dict(os.environ)
-    assert demo.main(["--out", str(out)]) == 0
+    assert main(["--out", str(out)]) == 0
     named = capsys.readouterr().out.split("plots:\n")[1].split()
     assert len(named) == 7
     assert str(out / "emat.png") in named
@@ -25,7 +26,7 @@ def test_without_matplotlib_the_report_names_the_missing_extra(tmp_path, capsys,
     for name in [it for it in sys.modules if it.partition(".")[0] == "matplotlib"]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "matplotlib", None)
-    assert demo.main(["--out", str(tmp_path / "out")]) == 0
+    assert main(["--out", str(tmp_path / "out")]) == 0
     report = capsys.readouterr().out
     assert "the history is linearizable" in report
     assert report.endswith('plots:\n  this needs matplotlib: pip install "distlab[plot]"\n')
@@ -36,7 +37,7 @@ def test_without_matplotlib_the_report_names_the_missing_extra(tmp_path, capsys,
 def test_the_latency_is_calm_but_for_the_three_faults(monkeypatch, capsys):
     loads = []
     monkeypatch.setattr("distlab.cli.demo.draw", lambda raft, load, out: loads.append(load) or [])
-    assert demo.main([]) == 0
+    assert main([]) == 0
     times, p99 = loads[0].plot().lines[0].get_data()
     near = [(start - 0.2 < times) & (times < start + 1.3) for start in (demo.CRASH, demo.PARTITION, demo.POWER_FAILURE)]
     assert all(p99[chosen].max() > 0.1 for chosen in near) and p99[~(near[0] | near[1] | near[2])].max() < 0.02

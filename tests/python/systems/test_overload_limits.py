@@ -11,9 +11,9 @@ def pending_after_an_outage(**options):
 
 
 def test_a_longer_retry_or_larger_batches_prevent_a_retry_storm_in_raft():
-    assert pending_after_an_outage(retry="30ms", max_entries=1) > 100
-    assert pending_after_an_outage(retry="0.5s", max_entries=1) == 0
-    assert pending_after_an_outage(retry="30ms", max_entries=256) == 0
+    assert pending_after_an_outage(timeout="30ms", max_entries=1) > 100
+    assert pending_after_an_outage(timeout="0.5s", max_entries=1) == 0
+    assert pending_after_an_outage(timeout="30ms", max_entries=256) == 0
 
 
 def completed_in_a_minute(**options):

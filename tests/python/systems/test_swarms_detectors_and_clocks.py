@@ -27,6 +27,6 @@ def test_suspicions_need_not_end_if_the_network_keeps_causing_them(make):
 
 @pytest.mark.parametrize("system", [dl.Swim, dl.Heartbeats])
 def test_long_periods_get_time_to_recover(system):
-    cluster = system(3, every="1000s")
+    cluster = system(3, heartbeat="1000s")
     dl.endure(cluster, dl.Plan([(1, {"isolate": {"node": "n0"}}), (5_001, "heal")]))
     assert cluster.now > 5_001 + 301

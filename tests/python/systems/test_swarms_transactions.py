@@ -31,7 +31,7 @@ def test_retransmissions_of_a_backlog_do_not_saturate_a_server():
 
 @pytest.mark.parametrize("system", [dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit])
 def test_without_retries_no_fault_that_loses_a_message_is_tolerated(system):
-    assert not {"crash", "lossy", "partition"} & {*system(retry=None).tolerance.hazards}
+    assert not {"crash", "lossy", "partition"} & {*system(timeout=None).tolerance.hazards}
     assert "crash" in system().tolerance.hazards
 
 

@@ -131,10 +131,10 @@ def _edits(node: ast.AST) -> Iterator[_Edit]:
     line, end = _end(called)
     yield _Edit(line, end - len(called.attr), end, name.encode())
     for keyword in node.keywords:
-        start = keyword.col_offset
-        if keyword.arg in (present := _PARAMETERS.get(name, {})):
-            yield _Edit(keyword.lineno, start, start + len(keyword.arg), present[keyword.arg].encode())
-        elif (name, keyword.arg) == ("endure", "rules"):
+        stored, start = keyword.arg or "", keyword.col_offset
+        if stored in (present := _PARAMETERS.get(name, {})):
+            yield _Edit(keyword.lineno, start, start + len(stored), present[stored].encode())
+        elif (name, stored) == ("endure", "rules"):
             yield _Edit(keyword.lineno, start - len(", "), _end(keyword)[1], b"")
 
 

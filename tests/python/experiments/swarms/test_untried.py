@@ -261,7 +261,7 @@ def test_the_report_is_shown_as_text_and_is_pickled():
 
 def test_coverage_has_plain_names():
     make = partial(servers, hazards=("lossy", dl.Hazard("pause", every="0.2s", role="server")))
-    found = swarm(make, sometimes=["weather", "whoever", "link degraded"], strategies=["random"])
+    found = swarm(make, sometimes=["link degraded", "fault aimed at a role"], strategies=["random"])
     assert found.ok and found.untried.hazards == []
     for coverage in (found.coverage, pickle.loads(pickle.dumps(found)).coverage):
         assert set(coverage) == {"link degraded", "fault aimed at a role"}

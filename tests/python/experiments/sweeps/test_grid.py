@@ -18,7 +18,7 @@ def test_keywords_follow_the_parameters_of_the_grid():
     found = swept(lambda a, b, seed: 10 * a + b, {"b": [1, 2]}, a=range(2))
     assert found.grid == {"b": [1, 2], "a": [0, 1]} and found["value"].tolist() == [1, 11, 2, 12]
     assert swept(lambda **options: options["n"], n=[3, 5])["value"].tolist() == [3, 5]
-    assert dl.sweep(dl.election_times, servers=[3, 5], seeds=2).runs == 4
+    assert dl.sweep(dl.election_times, nodes=[3, 5], seeds=2).runs == 4
 
 
 @pytest.mark.parametrize("experiment", [sweeps.square, lambda **options: 1, dl.election_times])

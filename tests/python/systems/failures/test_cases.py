@@ -32,7 +32,7 @@ def within_errors(values: Any, expected: float) -> None:
 
 
 def phi(given: Any, expect: Any) -> None:
-    options = {"least": f"{given.get('min_sd_ms', 100)}ms", "pause": f"{given.get('pause_ms', 0)}ms"}
+    options = {"min_deviation": f"{given.get('min_sd_ms', 100)}ms", "pause": f"{given.get('pause_ms', 0)}ms"}
     options |= {"window": given["window"]} if "window" in given else {}
     detector = dl.Phi(8, model=given["model"], **options)
     intervals = [it / 1_000 for it in given["intervals_ms"]]

@@ -136,9 +136,9 @@ def test_a_run_is_the_same_forked_and_saved(system):
 @pytest.mark.parametrize(
     ("make", "parameter"),
     [
-        (lambda: dl.Heartbeats(heartbeat=0), "every"),
+        (lambda: dl.Heartbeats(heartbeat=0), "heartbeat"),
         (lambda: dl.Heartbeats(heartbeat="2s", detector=dl.Timeout("1s")), "detector.timeout"),
-        (lambda: dl.Heartbeats(heartbeat="2s", detector=dl.Phi(heartbeat="1s")), "every"),
+        (lambda: dl.Heartbeats(heartbeat="2s", detector=dl.Phi(heartbeat="1s")), "heartbeat"),
         (lambda: dl.Heartbeats(detector="phi"), "detector"),
         (lambda: dl.Timeout(0), "detector.timeout"),
         (lambda: dl.Timeout("1s", heartbeat="2s"), "detector.timeout"),
@@ -148,7 +148,7 @@ def test_a_run_is_the_same_forked_and_saved(system):
         (lambda: dl.Phi(window=0), "detector.window"),
         (lambda: dl.Phi(model="cauchy"), "detector.model"),
         (lambda: dl.Swim(5, helpers=4), "helpers"),
-        (lambda: dl.Swim(heartbeat=0), "every"),
+        (lambda: dl.Swim(heartbeat=0), "heartbeat"),
         (lambda: dl.Swim(timeout="1s"), "timeout"),
         (lambda: dl.Swim(3).join("n0"), "name"),
         (lambda: dl.Generals(4, rounds=3), "rounds"),

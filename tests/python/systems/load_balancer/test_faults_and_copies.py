@@ -147,7 +147,7 @@ def test_portraits_and_the_table_show_the_state_of_each_node():
     pool = dl.LoadBalancer(["<b>", "idle", "old", "dead"], work="1s").drain("old").crash("dead").run_for("0.1s")
     pool.request()
     pool.run_for("0.1s")
-    faces = [(it.role, it.badge) for it in map(pool.portrait, [*pool.nodes, "c0"])]
+    faces = [(it.role, it.badge) for it in map(pool.node_summary, [*pool.nodes, "c0"])]
     assert faces == [("busy", "1"), ("idle", "0"), ("drained", "0"), ("down", ""), ("balancer", "1"), ("client", "1")]
     assert "<tr><td>&lt;b&gt;</td><td>busy</td><td>1</td><td>1</td><td>0</td><td>0</td>" in pool._repr_html_()
 

@@ -251,7 +251,7 @@ def server(call):
 
 
 def test_the_stack_of_a_repeated_request_shows_the_method_that_answered():
-    options = {"clients": ["ann"], "latency": "10ms", "retry": dl.Retry("100ms", factor=2)}
+    options = {"nodes": ["ann"], "latency": "10ms", "retry": dl.Retry("100ms", factor=2)}
     for semantics in ("at-least-once", "exactly-once"):
         rpc = dl.Rpc("arith", compute="250ms", semantics=semantics, **options)
         call = rpc.client("ann").call(*MULTIPLY)
@@ -581,7 +581,7 @@ def test_no_call_runs_twice_when_clients_restart_while_methods_run():
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_semantics_hold_under_random_faults(semantics, transport):
-    options = {"clients": 3, "semantics": semantics, "transport": transport}
+    options = {"nodes": 3, "semantics": semantics, "transport": transport}
     sometimes = ["rpc paused" if (semantics, transport) == ("maybe", "tcp") else "rpc crashed"]
     found = dl.swarm(lambda seed: dl.Rpc("counter", seed=seed, **options), runs=scaled(6, 15), sometimes=sometimes)
     assert found.ok, found.failures[:1] or found

@@ -58,7 +58,7 @@ class Front(dl.Service):
 
 def shop(**options):
     return dl.Rpc(
-        [Shop(), Ledger()], **{"clients": ["ann", "bob"], "latency": "10ms", "check_invariants": True} | options
+        [Shop(), Ledger()], **{"nodes": ["ann", "bob"], "latency": "10ms", "check_invariants": True} | options
     )
 
 

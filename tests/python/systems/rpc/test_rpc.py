@@ -191,7 +191,7 @@ def test_saved_cluster_continues_identically():
         ({"semantics": "twice"}, "semantics"),
         ({"retry": dl.Retry("1s", tries=3)}, "retry.tries"),
         ({"retry": 3}, "retry"),
-        ({"clients": ["server"]}, "clients"),
+        ({"nodes": ["server"]}, "nodes"),
         ({"costs": {"air": 1}}, "costs"),
         ({"compute": {"Multiply": 1}}, r"compute: .*ArithService\.Multiply"),
     ],
@@ -211,7 +211,7 @@ def test_maximum_timeout_must_not_be_below_the_minimum():
         dl.Retry("1s", most="100ms")
     with pytest.raises(dl.ParameterError, match="max_rto: .* min_rto"):
         dl.Tcp(min_rto="10s", max_rto="1s")
-    with pytest.raises(dl.ParameterError, match="most: .* min_rto"):
+    with pytest.raises(dl.ParameterError, match="max_rto: .* min_rto"):
         dl.Tcp(min_rto="10s", max_rto="1s")
 
 
