@@ -23,7 +23,7 @@ static TYPES: LazyLock<Types> = LazyLock::new(|| Types::parse(include_str!("form
 /// Transcodes a body of format 1 to the current format. `root` is the kind of object that was saved.
 ///
 /// # Errors
-/// Fails if the bytes are corrupt.
+/// Fails if the bytes are corrupt, or if format 1 has no such kind.
 pub fn with_names(root: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     TYPES.rewrite(root, body)
 }
@@ -96,8 +96,7 @@ impl Types {
     }
 
     fn rewrite(&self, root: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
-        let (_, ty) =
-            self.roots.iter().find(|it| it.0 == root).expect("the root type is in the schema of format 1");
+        let (_, ty) = self.roots.iter().find(|it| it.0 == root).ok_or_else(Error::damaged)?;
         let mut transcoder = Transcoder { types: self, rest: body, writer: Writer::default(), depth: 0 };
         transcoder.value(ty)?;
         if transcoder.rest.is_empty() { Ok(transcoder.writer.finish()) } else { Err(Error::damaged()) }
