@@ -17,8 +17,8 @@ Completion and ``dir(dl)`` offer the common names. ``dl.__all__`` and the refere
 rarer options.
 """
 
-from ._compat import _moved
+from ._compat.migrations import names as _stored_names
 from ._support import _lazy
 
-_moved.install()
+_stored_names.install()
 __getattr__, __dir__, __all__ = _lazy.lazy(__name__)

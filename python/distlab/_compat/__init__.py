@@ -1,1 +1,1 @@
-"""Compatibility with released versions: old names of modules, methods and parameters, and versioned pickles."""
+"""Versioned pickles, and the migrations that upgrade stored data."""

@@ -8,33 +8,34 @@ import itertools
 import os
 import pickle
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from copy import deepcopy
 from functools import cached_property
-from importlib import import_module
 from pathlib import Path
 from shutil import copymode
 from threading import local
 from types import FunctionType
 from typing import Any, NamedTuple, Self, TypeVar, cast
 
-from .._core import encode, later_version, load_data, save_data
+from .._core import later_version, load_data, save_data
+from .._keys import by_key, is_own, reduce_code
 from ..errors import SaveFileError
-from ._moved import stored_module
-from .migrations import upgrade
+from .migrations import upgrade, version_of
+from .migrations.names import stored_kind
 
 __all__ = [
     "Savable",
     "is_pickled_by_value",
-    "make_known",
+    "opening",
     "pickled_without_code",
     "refuse_later",
     "replacing",
     "savable",
     "saving_version",
     "sealed",
+    "stored_fields",
     "unsealed",
     "write_whole",
     "written",
@@ -87,6 +88,15 @@ class Savable:
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return _reduced(_opened, type(self), self._parts())
 
+    def __setstate__(self, state: Any) -> None:
+        """Take the fields of a pickle that has no header, and so no version."""
+        attributes, slots = state if isinstance(state, tuple) else (state, {})
+        for name, part in upgrade(_kind(type(self)), "", {**(attributes or {}), **slots}).items():
+            if name in slots:
+                object.__setattr__(self, name, part)
+            else:
+                vars(self)[name] = part
+
 
 _ITEMS = ""
 """The key under which the items of a list or dict subclass are stored among its fields."""
@@ -118,21 +128,6 @@ def savable(cls: _Tuple) -> _Tuple:
     for name, method in methods.items():
         setattr(cls, name, method)
     return cls
-
-
-def make_known() -> None:
-    """Register the classes of this package that the data of a saved cluster may refer to.
-
-    The native module registers a class when it first encodes an instance. It looks up other classes in the imported
-    modules, under their stored names.
-    """
-    for stored in {*map(stored_module, list(sys.modules))} - {*sys.modules}:
-        import_module(stored)
-    kinds = [Savable]
-    for kind in kinds:
-        kinds += kind.__subclasses__()
-        if dataclasses.is_dataclass(kind):
-            encode(kind._made_of({field.name: None for field in dataclasses.fields(kind)}))
 
 
 _drafts = itertools.count()
@@ -223,11 +218,10 @@ def saving_version() -> str:
 
 
 @contextmanager
-def _opening(saved: Any) -> Iterator[None]:
-    """Set :func:`saving_version` from the header of a sealed value. A nested value has that of its container."""
+def opening(saved: Any) -> Iterator[None]:
+    """Set :func:`saving_version` from the header of saved bytes. A nested value has that of its container."""
     saved = saved.saved if isinstance(saved, _WithCode) else saved
-    header = saved[: saved.find(b"\n")].decode(errors="replace") if isinstance(saved, bytes) else _version.get()
-    token = _version.set(header.rpartition(" ")[2])
+    token = _version.set(version_of(saved) if isinstance(saved, bytes) else _version.get())
     try:
         yield
     finally:
@@ -240,14 +234,23 @@ class _WithCode(NamedTuple):
     saved: bytes
     code: list[Any]
 
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return by_key(_WithCode, tuple(self))
+
+
+_code: ContextVar[Sequence[Any]] = ContextVar("code", default=())
+"""The functions and classes of the value that is being unsealed."""
+
 
 def _code_at(position: int) -> Any:
-    """Stand for a function or class in a pickle. :class:`_CodeUnpickler` replaces this function."""
-    raise SaveFileError(f"this pickle lacks its function or class number {position}")
+    """Return the function or class that a pickle refers to by its position."""
+    if position >= len(_code.get()):
+        raise SaveFileError(f"this pickle lacks its function or class number {position}")
+    return _code.get()[position]
 
 
 class _CodePickler(pickle.Pickler):
-    """Collects the user's functions and classes in ``code``, and writes only their positions."""
+    """Collects the user's functions and classes in ``code``, and writes only their positions. Ours get keys."""
 
     code: list[Any]
     with_importable: bool
@@ -259,17 +262,9 @@ class _CodePickler(pickle.Pickler):
         is_library = package in ("distlab", "numpy") or package in sys.stdlib_module_names
         is_importable = package != "__main__" and "<" not in thing.__qualname__
         if is_importable and (is_library or not self.with_importable):
-            return NotImplemented
+            return reduce_code(thing)
         self.code.append(thing)
         return _code_at, (len(self.code) - 1,)
-
-
-class _CodeUnpickler(pickle.Unpickler):
-    code: list[Any]
-
-    def find_class(self, module: str, name: str) -> Any:
-        found = super().find_class(module, name)
-        return self.code.__getitem__ if found is _code_at else found
 
 
 def pickled_without_code(value: Any, *, with_importable: bool = True) -> tuple[bytes, list[Any]]:
@@ -304,12 +299,13 @@ def unsealed(name: str, saved: Any) -> Any:
     """Return the parts that were passed to :func:`sealed`."""
     if not isinstance(saved, _WithCode | bytes):
         return saved
-    with _opening(saved):
-        if isinstance(saved, bytes):
-            return pickle.loads(load_data(name, saved))
-        unpickler = _CodeUnpickler(io.BytesIO(load_data(name, saved.saved)))
-        unpickler.code = saved.code
-        return unpickler.load()
+    content, code = saved if isinstance(saved, _WithCode) else (saved, [])
+    token = _code.set(code)
+    try:
+        with opening(content):
+            return pickle.loads(load_data(stored_kind(name, content), content))
+    finally:
+        _code.reset(token)
 
 
 def is_pickled_by_value() -> bool:
@@ -328,11 +324,11 @@ def refuse_later(name: str, version: str | None, unknown: Collection[str]) -> No
 
 
 def _reduced(unpickle: Callable[..., Any], cls: type, parts: dict[str, Any]) -> tuple[Any, ...]:
-    return unpickle, (cls, sealed(cls.__name__, parts))
+    return by_key(unpickle, (cls, sealed(cls.__name__, parts)))
 
 
 def _opened(cls: type[Savable], saved: Any) -> Any:
-    with _opening(saved):
+    with opening(saved):
         return _restore(cls, cls._made_of, saved)
 
 
@@ -346,7 +342,7 @@ def _opened_tuple(cls: type[Any], saved: Any) -> Any:
             opened.__dict__.update(fields)
         return opened
 
-    with _opening(saved):
+    with opening(saved):
         return _restore(cls, made, saved)
 
 
@@ -356,10 +352,21 @@ def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
     if isinstance(saved, bytes) and (fields := getattr(cls, "__dataclass_fields__", getattr(cls, "_fields", ()))):
         refuse_later(cls.__name__, later_version(saved), set(parts) - {*fields, *cls.__annotations__, _ITEMS})
     try:
-        return make(upgrade(cls.__name__, version, parts) if (version := saving_version()) else parts)
+        return make(upgrade(_kind(cls), version, parts) if (version := saving_version()) else parts)
     except (AttributeError, KeyError, TypeError) as error:
         raise SaveFileError(f"this saved {cls.__name__} has parts that this version does not know: {error}") from error
 
 
-# Pickles name these by their module, and the format fixes that name.
-_opened.__module__ = _opened_tuple.__module__ = _code_at.__module__ = _WithCode.__module__ = stored_module(__name__)
+def stored_fields(cls: type, fields: dict[str, Any]) -> dict[str, Any]:
+    """Return the upgraded fields of one of this package's dataclasses in a saved cluster, for the native module.
+
+    A node's state keeps its bytes when a cluster is saved again, so fields that are incomplete have no known version.
+    """
+    if any(field.name not in fields for field in dataclasses.fields(cls)):
+        return upgrade(_kind(cls), "", fields)
+    return upgrade(_kind(cls), version, fields) if (version := saving_version()) else fields
+
+
+def _kind(cls: type) -> str:
+    """Return the name under which the migrations know a class. A user's subclass has that of its base."""
+    return next(base.__name__ for base in (*filter(is_own, cls.__mro__), cls))

@@ -16,6 +16,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from .._compat._saved import pickled_without_code
+from .._keys import module_key
 from .._usercode.modules import is_users
 from ..cluster.pickling import reduced
 
@@ -85,7 +86,7 @@ def is_data(value: Any) -> bool:
 
 def has_cluster(pickled: bytes) -> bool:
     """Return whether a pickle contains a cluster, which refers to the user's classes inside its saved bytes."""
-    return reduced.__module__.encode() in pickled
+    return module_key(reduced.__module__).encode() in pickled
 
 
 def _anchor() -> None:

@@ -1,7 +1,7 @@
 """Lazy imports: a package's public names are imported when they are first used.
 
-This does the same as ``lazy_loader``, but keeps numpy the only dependency, and ``import distlab`` loads only this
-module and ``_moved``. It also finds submodules that the stub does not list, and their old names.
+This does the same as ``lazy_loader``, but keeps numpy the only dependency, and also finds the submodules that the
+stub does not list.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import ast
 import sys
 from collections.abc import Callable
 from importlib import import_module
+from importlib.machinery import PathFinder
 from os.path import splitext  # importing pathlib would take longer than this whole module
 from types import ModuleType
 from typing import Any, Self
@@ -31,8 +32,9 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     """
     module = sys.modules[package]
     origins = homes(_stub(package))
-    # The top-level package has a type of its own, which pickles and digests rely on.
-    if package != "distlab" and any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
+    if package == "distlab":
+        module.__class__ = _Package
+    elif any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
         module.__class__ = _KeepsFunctions
 
     def find(name: str) -> Any:
@@ -41,7 +43,7 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
         if found is None:
             # Without obj=, Python adds no suggestion of its own.
             raise AttributeError(_UnknownName(package, name), name=name)
-        setattr(module, name, found)
+        vars(module)[name] = found
         return found
 
     def names() -> list[str]:
@@ -88,6 +90,14 @@ class _KeepsFunctions(ModuleType):
             super().__setattr__(name, value)
 
 
+class _Package(_KeepsFunctions):
+    """The type of the top-level package. Its name is part of the digest of an experiment that captures the package."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # cloudpickle writes the modules that a function uses, but it knows only their exact type.
+        return import_module, (self.__name__,)
+
+
 def homes(stub: str) -> dict[str, tuple[str, str]]:
     """Return, for each name that a stub imports, its module and its name in that module."""
     with open(stub, encoding="utf-8") as file:
@@ -105,9 +115,5 @@ def _member(module: ModuleType, name: str) -> Any:
         return vars(module)[name]
     if name.startswith("__") or not name.isidentifier():
         return None
-    try:
-        return import_module(f"{module.__name__}.{name}")
-    except ModuleNotFoundError as error:
-        if error.name != f"{module.__name__}.{name}":
-            raise
-        return None
+    full_name = f"{module.__name__}.{name}"
+    return import_module(full_name) if PathFinder.find_spec(full_name, vars(module).get("__path__", [])) else None

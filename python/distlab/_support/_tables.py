@@ -6,6 +6,8 @@ from collections.abc import Iterable, Sequence
 from html import escape
 from typing import Any, TypeAlias
 
+from .._keys import PickledByKey
+
 Block: TypeAlias = str | Sequence[Sequence[object]]
 """A line of text, or the rows of a table, the headings first."""
 
@@ -26,7 +28,7 @@ def table_row(cells: Iterable[object], *, headers: int) -> str:
     return "<tr>" + "".join(f"<th>{text}</th>" if at < headers else f"<td>{text}</td>" for at, text in texts) + "</tr>"
 
 
-class _Explanation(str):
+class _Explanation(PickledByKey, str):
     """Text that a prompt shows without quotes, and a notebook with its tables."""
 
     html: str

@@ -1,14 +1,13 @@
 """Names and digests that identify a user's function across processes, for use in files.
 
-Two formats are stored. Neither may change, or existing files would no longer match their functions:
+Two formats are stored. A change to either needs a migration, or existing files no longer match their functions:
 
 - :func:`identity_of` is used in the file of a sweep. It covers the code and all captured values, because a sweep must
   not mix the rows of two experiments.
 - :func:`saved_name` is used in a saved cluster. It only distinguishes functions of the same name, such as lambdas.
 
 Both are computed from source code, so they are the same on every Python version. Bytecode differs between versions, and
-is used only for a function without source code. Files of distlab 0.2.0 hold digests of bytecode:
-:func:`bytecode_identity` and :func:`bytecode_name` compute those.
+is used only for a function without source code.
 """
 
 from __future__ import annotations
@@ -16,16 +15,17 @@ from __future__ import annotations
 import hashlib
 import inspect
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
+from operator import attrgetter
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from zlib import crc32
 
-from .._compat._moved import stored_module, ungrouped_module
 from .._compat._saved import Savable
 from .._core import encode
+from .._keys import module_key
 from ..errors import SerializationError
 from .registry import keeping_nothing
 from .sorted_sets import SortedFrozenSet
@@ -38,8 +38,8 @@ FROM_SOURCE = "#source-"
 
 def name_of(function: Any, separator: str = ".") -> str:
     """Return the module and qualified name of a function or, for a callable object, of its class."""
-    module = stored_module(str(getattr(function, "__module__", "")))
-    return f"{module}{separator}{getattr(function, '__qualname__', type(function).__qualname__)}"
+    name = getattr(function, "__qualname__", type(function).__qualname__)
+    return f"{module_key(str(getattr(function, '__module__', '')), name)}{separator}{name}"
 
 
 # -- saved clusters -----------------------------------------------------------------------------------------
@@ -85,14 +85,14 @@ def _is_standard(function: FunctionType) -> bool:
 
 
 def bytecode_name(function: Any) -> str:
-    """Return the name of a function with a checksum of its bytecode and captured data."""
+    """Return the name of a function with a checksum of its bytecode and captured data, which needs no source."""
     if isinstance(function, partial):
         return f"{bytecode_name(function.func)} of {_checksum(_encoded((function.args, function.keywords)))}"
     name = name_of(function, ":")
     code = getattr(function, "__code__", None)
     owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
     members = getattr(owner, "__dict__", {}).items()
-    state = sorted((at, _encoded(ungrouped_module(it) if at == "__module__" else it)) for at, it in members)
+    state = sorted((at, _encoded(module_key(it) if at == "__module__" and it else it)) for at, it in members)
     if code is None:
         return f"{name}#{_checksum(state)}" if state else name
     held = (function.__defaults__, function.__kwdefaults__, list(map(closure_of(function).get, code.co_freevars)))
@@ -122,31 +122,22 @@ def _encoded(value: Any) -> Any:
 # -- sweeps -------------------------------------------------------------------------------------------------
 
 
-def text_of(experiment: Callable[..., Any]) -> str:
-    """Return a digest of only the source text. Older sweep files identify their experiment by it."""
-    try:
-        text = inspect.getsource(experiment)
-    except (OSError, TypeError):
-        code = getattr(experiment, "__code__", None)
-        text = repr((code.co_code, code.co_names)) if code is not None else ""
-    return hashlib.sha256(text.encode()).hexdigest()[:16]
-
-
 def identity_of(experiment: Callable[..., Any]) -> str:
     """Return a digest of an experiment's code and captured values: bound arguments, attributes and closure variables.
 
     The digest is the same on every Python. A value that cannot be pickled, such as a lock, contributes only its type.
     Module globals are ignored, because many of them change without affecting the result, such as a start time.
     """
-    return _identity(experiment, _portable_parts)
+    return digest_of(experiment, portable_parts)
 
 
-def bytecode_identity(experiment: Callable[..., Any]) -> str:
-    """Return the identity that version 0.2.0 gave an experiment on this Python."""
-    return _identity(experiment, _parts)
+def digest_of(
+    experiment: Callable[..., Any],
+    parts_of: Callable[[Any], Sequence[Any]],
+    name_of_type: Callable[[type], str] = attrgetter("__qualname__"),
+) -> str:
+    """Return a digest of an experiment, given how to take a value apart."""
 
-
-def _identity(experiment: Callable[..., Any], parts_of: Callable[[Any], list[Any]]) -> str:
     def parts(whole: Any) -> list[Any]:  # a subclass of bytes counts as plain bytes
         return [bytes.__bytes__(part) if isinstance(part, bytes) else part for part in parts_of(whole)]
 
@@ -155,22 +146,22 @@ def _identity(experiment: Callable[..., Any], parts_of: Callable[[Any], list[Any
         if type(value) in ATOMS:
             fact = value if type(value) is bytes else repr(value).encode()
         else:
-            fact = type(value).__qualname__.encode() if earlier is None else b"again %d" % earlier
+            fact = name_of_type(type(value)).encode() if earlier is None else b"again %d" % earlier
         digest.update(b"%d %d " % (len(fact), size) + fact)
     return digest.hexdigest()[:16]
 
 
-def _portable_parts(value: Any) -> list[Any]:
-    """Like :func:`_parts`, but without the components that differ between Python versions."""
+def portable_parts(value: Any) -> list[Any]:
+    """Like :func:`all_parts`, but without the components that differ between Python versions."""
     if isinstance(value, CodeType) and value.co_name == "<lambda>" and (syntax := syntax_of(value)) is not None:
         return [syntax]
     if isinstance(value, FunctionType) and _is_standard(value):  # it may wrap a function of the user
-        return [ungrouped_module(value.__module__), value.__qualname__, getattr(value, "__wrapped__", None)]
+        return [module_key(str(value.__module__)), value.__qualname__, getattr(value, "__wrapped__", None)]
     if not callable(value) or isinstance(value, FunctionType | type):
-        return _parts(value)
+        return all_parts(value)
     owner = value.__self__ if isinstance(value, MethodType) else value
     generated = _generated_methods(owner if isinstance(owner, type) else type(owner))
-    return [it for it in _parts(value) if not any(it is method for method in generated)]
+    return [it for it in all_parts(value) if not any(it is method for method in generated)]
 
 
 def _generated_methods(kind: type) -> list[FunctionType]:
@@ -180,12 +171,12 @@ def _generated_methods(kind: type) -> list[FunctionType]:
     return [it for it in special if _is_standard(it) or any(name in it.__code__.co_qualname for name in makers)]
 
 
-def _parts(value: Any) -> list[Any]:
+def all_parts(value: Any) -> list[Any]:
     """Return the components of a value to hash recursively, in an order that is the same in every process."""
     if isinstance(value, ModuleType):
-        return [ungrouped_module(value.__name__)]
+        return [module_key(value.__name__)]
     if isinstance(value, type) or (isinstance(value, FunctionType) and str(value.__module__).startswith("distlab.")):
-        return [stored_module(str(value.__module__)), value.__qualname__]
+        return [module_key(str(value.__module__), value.__qualname__), value.__qualname__]
     if isinstance(value, FunctionType):
         return [value.__code__, value.__defaults__, value.__kwdefaults__, *closure_of(value).values()]
     if isinstance(value, CodeType):

@@ -13,6 +13,7 @@ from copy import deepcopy
 from typing import TYPE_CHECKING, Any
 
 from .._core import in_order
+from .._keys import PickledByKey
 from ..errors import SerializationError, warn
 
 __all__ = ["SortedFrozenSet", "SortedSet", "sorted_elements"]
@@ -49,7 +50,7 @@ def _by_own_ordering(items: list[Any]) -> list[Any]:
         return items
 
 
-class _Sorted:
+class _Sorted(PickledByKey):
     """The methods that both classes share. The order is computed on demand, and cached until the set changes."""
 
     __slots__ = ()

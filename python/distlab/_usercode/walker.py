@@ -32,6 +32,8 @@ from types import (
 )
 from typing import Any, Literal, NamedTuple
 
+from .._core import saved_body
+from .._keys import PickledByKey
 from .modules import is_library
 
 ATOMS = frozenset((type(None), bool, int, float, complex, str, bytes))
@@ -272,10 +274,23 @@ def names_in(code: CodeType) -> tuple[str, ...]:
 def reduced(value: Any, *, uses_copyreg: bool = True) -> str | list[Any]:
     """Return the name of a global, or the constructor, arguments, state, items and pairs that pickle would write."""
     reduce = copyreg.dispatch_table.get(type(value)) if uses_copyreg else None
-    found: Any = value.__reduce_ex__(4) if reduce is None else reduce(value)
+    if reduce is None and type(value).__reduce_ex__ is PickledByKey.__reduce_ex__:
+        found: Any = object.__reduce_ex__(value, 4)  # with its class itself, as for any other object
+    else:
+        found = value.__reduce_ex__(4) if reduce is None else reduce(value)
     if isinstance(found, str):
         return found
-    return [*found[:3], *(None if items is None else list(items) for items in found[3:5])]
+    arguments = tuple(map(_without_header, found[1])) if any(map(_is_saved, found[1])) else found[1]
+    return [found[0], arguments, *found[2:3], *(None if items is None else list(items) for items in found[3:5])]
+
+
+def _is_saved(value: Any) -> bool:
+    return type(value) is bytes and value.startswith(b"distlab save ")
+
+
+def _without_header(value: Any) -> Any:
+    """Return the body of saved bytes, whose header has the version of distlab. Return any other value as it is."""
+    return saved_body(value.split(maxsplit=4)[3].decode(), value) if _is_saved(value) else value
 
 
 def unfold(

@@ -11,7 +11,6 @@ the process, :meth:`receive` that of receiving a message. Timestamps are immutab
 :class:`RoundTrips` computes retransmission timeouts from measured round-trip times.
 """
 
-from .._compat import _moved
 from ._common import Relation
 from .hybrid import Hybrid
 from .interval import Interval
@@ -20,5 +19,3 @@ from .round_trips import RoundTrips
 from .vector import Vector
 
 __all__ = ["Hybrid", "Interval", "Lamport", "Relation", "RoundTrips", "Vector", "possible_relations"]
-
-_moved.keep_names(__name__)

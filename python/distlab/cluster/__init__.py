@@ -5,11 +5,8 @@
 ``interface.py`` declares the private members that other folders may use.
 """
 
-from .._compat import _moved
 from .base import Cluster, load
 from .traits import Traits
 from .workloads.operation import Op
 
 __all__ = ["Cluster", "Op", "Traits", "load"]
-
-_moved.keep_names(__name__)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import pickle
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from .._compat._saved import is_pickled_by_value
 from .._core import known_classes, saved_body
+from .._keys import by_key, referred
+from ..errors.base import dumps
 from ..mapreduce.registry import functions_by_name
 from .nodes import programs
 
@@ -18,11 +20,11 @@ if TYPE_CHECKING:
 __all__ = ["reduced"]
 
 
-def reduced(cls: type[Cluster], saved: bytes) -> tuple[Callable[..., Cluster], tuple[Any, ...]]:
+def reduced(cls: type[Cluster], saved: bytes) -> tuple[Any, ...]:
     """Return the call that loads a saved cluster, with references to the classes and functions that it names."""
     if is_pickled_by_value():
-        return _with_code, (cls, saved, _named_code(saved))
-    return _unpickled, (cls, saved, list(_references(saved)))
+        return by_key(_with_code, (cls, saved, list(map(referred, _named_code(saved)))))
+    return by_key(_unpickled, (cls, saved, list(_references(saved))))
 
 
 def _named_code(saved: bytes) -> list[Any]:
@@ -39,7 +41,7 @@ def _references(saved: bytes) -> Iterator[bytes]:
     """
     for code in _named_code(saved):
         with suppress(pickle.PicklingError, AttributeError, TypeError):
-            yield pickle.dumps(code)
+            yield dumps(code)
 
 
 def _unpickled(cls: type[Cluster], saved: bytes, references: list[bytes]) -> Cluster:

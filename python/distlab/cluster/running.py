@@ -14,7 +14,7 @@ from time import monotonic
 from typing import IO, TYPE_CHECKING, Any
 
 from .. import units
-from .._compat._saved import make_known, replacing
+from .._compat._saved import opening, replacing
 from .._compat.migrations import upgrade, version_of
 from .._core import World, later_version
 from .._support._extras import tqdm_class
@@ -155,9 +155,9 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
     elif not isinstance(source, bytes | str | os.PathLike):
         raise ParameterTypeError("source", source, "the bytes that save() returned, or the path of a file")
     saved = source if isinstance(source, bytes) else saved_bytes(source)
-    make_known()
     classes = [it for it in listed if isinstance(it, type) or not (callable(it) or is_task_object(it))]
-    world, notes = World.open(saved, classes)
+    with opening(saved):
+        world, notes = World.open(saved, classes)
     if len(saved) > 1 << 20:
         release_freed_memory()
     notes = upgrade("cluster", version_of(saved), {**(notes or {}), WORLD: world})

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 import numpy as np
 
 from .._core import World
+from .._keys import PickledByKey
 from .._support import _deferred
 from .._support._room import fits
 from ..checkers.causality import Causality
@@ -61,7 +62,7 @@ def check_size(nodes: int, algorithm: str) -> None:
     fits(_CHANNEL_BYTES[algorithm] * nodes * (nodes - 1), "the number of nodes in a snapshot", nodes)
 
 
-class Snapshot:
+class Snapshot(PickledByKey):
     """A global snapshot, started by :meth:`Cluster.snapshot`. It may not be complete yet.
 
     Attributes

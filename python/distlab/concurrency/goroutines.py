@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 
 from .._compat._saved import savable, sealed, unsealed, write_whole
 from .._core import Go, GoRun, nanoseconds
+from .._keys import PickledByKey
 from .._support._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
 from .._support._platform import search_memory
 from .._support._process import cores
@@ -52,7 +53,7 @@ class Printed(NamedTuple):
 
 @suggests_options
 @Rules(order=not_with(processors=1))
-class Goroutines:
+class Goroutines(PickledByKey):
     r"""A concurrent program, run on a deterministic model of Go's scheduler.
 
     For Go code in several files, use ``distlab run -- go test``: see the guide "Finding a flaky test".

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import io
 import pickle
 import re
 import reprlib
 from typing import Any, Self, cast
 
-__all__ = ["DistlabError"]
+from .._keys import by_key, reduce_code
+
+__all__ = ["DistlabError", "dumps"]
 
 _short = reprlib.Repr()
 _short.maxstring = _short.maxother = 60
@@ -32,7 +35,17 @@ class DistlabError(Exception):
         from .._core import save_data  # imported here, because the native module needs these exceptions
 
         name = type(self).__name__
-        return _opened, (name, save_data(name, pickle.dumps(self.__reduce__(), protocol=5)))
+        return by_key(_opened, (name, save_data(name, dumps(self.__reduce__()))))
+
+
+class _Pickler(pickle.Pickler):
+    reducer_override = staticmethod(reduce_code)
+
+
+def dumps(value: Any) -> bytes:
+    """Return a pickle in which this package's classes and functions are named by their keys."""
+    _Pickler(file := io.BytesIO(), protocol=5).dump(value)
+    return file.getvalue()
 
 
 def _opened(name: str, saved: bytes) -> Any:

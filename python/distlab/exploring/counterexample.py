@@ -19,6 +19,7 @@ from .. import units
 from .._compat._saved import sealed, unsealed, write_whole
 from .._compat.migrations.formats import counterexample_from_json, upgraded_counterexample
 from .._core import load_data, save_data
+from .._keys import PickledByKey
 from .._support import _deferred
 from .._support._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from ..checkers.records import Trace, table
@@ -39,7 +40,7 @@ _COLUMN_TYPES = {"time_ns": "i8", "kind": "u1", "node": "i4", "peer": "i4", "lab
 _KIND = "counterexample"
 
 
-class Counterexample:
+class Counterexample(PickledByKey):
     """A counterexample: a sequence of steps that violates a property.
 
     For a specification, ``states`` has its own values and ``actions`` the names of its actions. For a cluster, actions
@@ -393,8 +394,6 @@ def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[
     found = Counterexample(system, saved.pop("property"), **saved)
     found._recording = recording
     return found
-
-
 
 
 def _pickled(saved: Any) -> Counterexample:

@@ -13,6 +13,7 @@ import numpy.typing as npt
 
 from .. import _core
 from .._compat._saved import Savable, savable
+from .._keys import PickledByKey
 from .._support import _deferred
 from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table, table_row
@@ -212,7 +213,7 @@ class MerkleProof(Savable):
     ring=refused(not_with(order="key")),
     range=refused(not_with(order="key")),
 )
-class MerkleTree:
+class MerkleTree(PickledByKey):
     """A binary tree of hashes over the keys and values of a replica (lecture notes, section 2.12, Definition 12.5).
 
     The key space is divided into L = 2^depth leaves in advance, so the same pairs always make the same tree, whatever

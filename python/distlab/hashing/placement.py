@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
+from .._keys import PickledByKey
 from ..errors import ParameterTypeError
 from ..units import text
 from ._keys import Key, Keys, column, reiterable
@@ -20,7 +21,7 @@ __all__ = ["Placement"]
 _P = TypeVar("_P", bound="Placement")
 
 
-class Placement:
+class Placement(PickledByKey):
     """The base class of placements, which assign keys to servers.
 
     A key is an int, a str, bytes or a ``uuid.UUID``. Its container does not matter: 7 in a list is the same key as 7 in

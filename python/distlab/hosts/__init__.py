@@ -6,9 +6,6 @@ and ``commands/``, the host, and ``patches/``. ``interpreter.py`` refuses versio
 together with the classifiers; ``.ci/versions`` fails once a newer Python is available.
 """
 
-from .._compat import _moved
 from .checked_import import Here, Hosts, here
 
 __all__ = ["Here", "Hosts", "here"]
-
-_moved.keep_names(__name__)

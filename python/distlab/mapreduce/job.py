@@ -43,9 +43,6 @@ BACKUPS = 0.03
 
 T = TypeVar("T")
 
-_same = unchanged
-"""The name under which pickled jobs of earlier versions refer to the default reduce function."""
-
 
 class Model(NamedTuple):
     """The sizes of a job that is simulated without data.

@@ -21,7 +21,7 @@ def remember(function: Any, *, given: bool = False) -> str:
     With ``given``, the user has passed the function for a saved cluster, so it may have moved to another module.
     """
     name = saved_name(function)
-    aliases = [name, bytecode_name(function)]
+    aliases = [name, bytecode_name(function)]  # the process that saved it may have lacked its source code
     if "<lambda>" not in getattr(function, "__qualname__", "<lambda>"):
         plain = name.partition("#")[0]
         aliases += [plain, plain.partition(":")[2]] if given else [plain]
@@ -53,12 +53,12 @@ def keep_functions(names: Iterable[str | None]) -> None:
 def with_given_functions(jobs: Mapping[int, Any], given: Iterable[Any]) -> dict[int, Any]:
     """Return saved jobs in which names that depend on another Python's bytecode are replaced by those of ``given``.
 
-    Such a name was saved by version 0.2.0 or earlier, or belongs to a function without source code. Functions that have
-    the same name apart from the checksum, as lambdas do, are matched in order, if equally many are saved and given.
+    Such a name belongs to a function that was saved without source code, as at Python's prompt. Functions that have the
+    same name apart from the checksum, as lambdas do, are matched in order, if equally many are saved and given.
     """
     saved = dict.fromkeys(name for it in jobs.values() for name in it["job"]["functions"] if name is not None)
     names = dict.fromkeys((saved_name(it), bytecode_name(it)) for it in given)
-    unused = [name for name, old in names if name not in saved and old not in saved]
+    unused = [name for name, other in names if name not in saved and other not in saved]
     unknown = [it for it in saved if functions_by_name.get(it) is None]
     matched: dict[str, str] = {}
     for kind in dict.fromkeys(map(_without_checksum, unknown)):

@@ -11,6 +11,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from .._compat._saved import savable
 from .._core import emat_highest, emat_page_hit_rate, emat_parts, emat_solve, emat_times
+from .._keys import PickledByKey
 from .._support import _deferred, _quantities
 from .._support._room import fits
 from .._support._rules import Rule, Rules, harmless
@@ -133,7 +134,7 @@ _RULES = Rules(
 
 
 @_RULES.document
-class Emat:
+class Emat(PickledByKey):
     r"""Effective memory access time (EMAT), the mean time of a memory access. Call it as ``dl.memory.emat``.
 
     Arguments may be numbers or arrays, which are broadcast against each other; numbers alone give a float. Times may be

@@ -7,6 +7,7 @@ import html
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, get_args
 
 from .._core import Contiguous, Paged
+from .._keys import PickledByKey
 from .._support import _deferred
 from ..errors import ParameterError
 from ..units import Size, canonical
@@ -20,7 +21,7 @@ __all__ = ["ContiguousMemory", "PagedMemory"]
 Fit: TypeAlias = Literal["first", "best", "worst", "next"]
 
 
-class _Memory:
+class _Memory(PickledByKey):
     """Base class of both allocators, which makes them copyable, comparable and picklable."""
 
     _core: Any

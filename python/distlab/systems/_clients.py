@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Generic, TypeVar
 
+from .._keys import PickledByKey
 from ..cluster import Cluster
 from ..cluster.workloads.operation import Op
 from ..units import Duration
@@ -11,7 +12,7 @@ from ..units import Duration
 _Cluster = TypeVar("_Cluster", bound=Cluster)
 
 
-class NodeHandle(Generic[_Cluster]):
+class NodeHandle(PickledByKey, Generic[_Cluster]):
     """A node of a cluster, by its name."""
 
     def __init__(self, cluster: _Cluster, name: str) -> None:

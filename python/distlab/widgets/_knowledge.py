@@ -9,6 +9,7 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
+from .._keys import PickledByKey
 from ..checkers._trace_gaps import Gap
 from ..errors import ParameterError, ParameterTypeError
 
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from ..cluster import Cluster
 
 
-class Lasting(dict[int, str]):
+class Lasting(PickledByKey, dict[int, str]):
     """Texts by trace row. A row without a text inherits the latest earlier text of the same node.
 
     Examples

@@ -14,6 +14,7 @@ from typing import Any, ClassVar
 
 from .. import units
 from .._compat._saved import written
+from .._keys import PickledByKey
 from .._support._extras import MissingExtra, optional
 from ..errors import VacuousWarning, warn
 from ..plot.common._style import figure_of
@@ -38,7 +39,7 @@ PARTS: Mapping[str, tuple[str, ...]] = MappingProxyType(
 """The source files that are concatenated into each module. A file may use only those before it."""
 
 
-class Picture:
+class Picture(PickledByKey):
     """An interactive view, rendered by the browser.
 
     Attributes

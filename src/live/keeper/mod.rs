@@ -119,7 +119,7 @@ impl Keeper {
     }
 
     /// Starts `job` with relayed streams, under the keeper that `command` runs, for example
-    /// `ssh HOST python3 -P -m distlab._keeper`.
+    /// `ssh HOST python3 -P -m distlab._support._keeper`.
     pub fn remote(command: Command, job: Job<'_>) -> io::Result<Self> {
         Self::spawn(command, job, "relay")
     }

@@ -9,6 +9,7 @@ from matplotlib.text import Annotation
 
 import distlab as dl
 from distlab.cli.report.verdicts import write_check_report
+from distlab.plot.runs._history import short
 
 
 def names(text):
@@ -160,7 +161,7 @@ def test_leaving_out_updates_does_not_invent_another_violation(spec, ops):
     assert verdict.culprits[0] == len(ops) - 1
     assert verdict.reason == history.check(spec=spec, shrink=False).reason
     assert re.sub(r"#\d+", "", verdict.reason) == re.sub(r"#\d+", "", verdict.counterexample.check(spec=spec).reason)
-    assert dl.plot._history.short(history[len(ops) - 1]) in drawn(verdict)
+    assert short(history[len(ops) - 1]) in drawn(verdict)
 
 
 def test_arrowheads_of_a_cycle_end_outside_the_boxes():

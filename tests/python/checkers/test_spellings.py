@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 import distlab as dl
+from distlab.plot.runs._history import short
 
 
 def spellings(name: str) -> list[str]:
@@ -127,4 +128,4 @@ def test_reasons_about_collections_and_plots_tell_text_from_numbers(written: Any
     )
     for verdict in (elements.check(), elements.check("eventual"), queue.check(), lists.check("serializable")):
         assert '"3"' in verdict.reason
-    assert ['"3"' in dl.plot._history.short(op) for op in queue] == [written == "3", read == "3"]
+    assert ['"3"' in short(op) for op in queue] == [written == "3", read == "3"]

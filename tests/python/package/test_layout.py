@@ -11,8 +11,7 @@ from distlab._support import _deferred
 
 PACKAGE = Path(dl.__file__).parent
 LOADERS = {
-    "_moved.install()",
-    "_moved.keep_names(__name__)",
+    "_stored_names.install()",
     "__getattr__, __dir__, __all__ = _lazy.lazy(__name__)",
 }
 

@@ -1,4 +1,4 @@
-"""Tests that module names, and the names stored in files, stay valid when code moves."""
+"""The import paths of the manual, and the names of modules in stored data."""
 
 import ast
 import inspect
@@ -15,124 +15,91 @@ from operator import itemgetter
 import pytest
 
 import distlab as dl
-from distlab._compat._moved import REGROUPED, stored_module
+from distlab._compat.migrations.names import MOVED, RENAMED
 from distlab._core import encode
+from distlab._keys import MODULES, PACKAGES
 from distlab._usercode.digests import identity_of, name_of, saved_name
 from support.paths import RELEASES, ROOT
 
-PUBLIC = {
-    "bank": "Bank",
-    "by_hand": "ByHand KINDS",
-    "causal": "BUDGET_BYTES Causality Cut causality",
-    "clocks": "Hybrid Interval Lamport Relation Vector possible_relations",
-    "cluster": "Cluster Op TraceLevel load",
-    "commitment": "AtomicCommit CommitClient CommitOp FIELDS UNCOUNTED chance",
-    "compaction": "Compaction LogSnapshot MOST contents",
-    "counterexample": "Counterexample unpacked",
-    "edn": "edn log",
-    "explore": "Budget Exploration PropertyResult StateGraph explore",
-    "exploring": "replay setup",
-    "exports": "SHIVIZ_PARSER perfetto shiviz",
-    "faults": "FaultVerbs Hazard STRIKES Schedule",
-    "history": "COLUMNS History Operation STATUS",
-    "membership": "CHANGES Member Membership committed_index vote_result",
-    "mutual_exclusion": "EntryOp MutualExclusion",
-    "network": "Constant Disk Distribution Empirical Exponential LogNormal Mixture Network Normal Pareto Shifted Uniform Weibull distribution",
-    "node": "Node",
-    "ntp": "Berkeley Cristian Ntp",
-    "portrait": "FAULT_VERBS LogPortrait Portrait Tone Verb plain_portrait",
-    "prefabricated": "Entry edit_disk follower",
-    "raft": "ADMINISTRATION MEMBERSHIP Raft",
-    "raft_client": "Client operation",
-    "raft_options": "MACHINES MUTANTS READ_MODES client_config known_sessions lease_bound listed machine_kind machine_spec members timing",
-    "raft_portrait": "PARTS TONES VERBS portrait words",
-    "raft_session": "MARK SERIAL_BITS Session retried",
-    "records": "Latency Trace table",
-    "snapshot": "ALGORITHMS Snapshot SnapshotAlgorithm check_channels",
-    "spec": "Spec parts",
-    "specs": "AlternatingBit BuiltIn ChangRoberts DiningPhilosophers EWD840 Paxos Peterson Pings PrimaryBackup TwoPhase",
-    "three_phase_commit": "ThreePhaseCommit",
-    "timekeeping": "ClockCluster ClockErrors ClockReading DriftingClock Floats MOST_SAMPLES clock_errors delta_synchronized discipline interval resync_period tolerance",
-    "transactions": "CONTROLS DEADLOCKS MUTANTS POLICIES Transaction TransactionClient Transactions VICTIMS Validation contention validate",
-    "truetime": "TrueTime WaitOp",
-    "two_phase_commit": "TwoPhaseCommit",
-    "verdict": "Classification Edge MODELS Verdict check classify",
-    "workload": "Commands Hotspot KINDS Keys Latest Load MACHINES MOST_COMMANDS Sequential UniformKeys Workload YCSB Zipf for_machine",
-}
+
+def run(script, **options):
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=100, **options)
 
 
-@pytest.mark.parametrize("name", PUBLIC)
-def test_old_module_names_export_their_old_members(name):
-    module = import_module(f"distlab.{name}")
-    assert getattr(dl, name) is (dl.explore if name == "explore" else module)
-    assert not [it for it in PUBLIC[name].split() if not hasattr(module, it)]
+def unpickled(module, name):
+    """Return what a pickle that names a class or function by its module gives."""
+    return pickle.loads(f"cdistlab.{module}\n{name}\n.".encode())
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("name", ["explore", "raft_session", "records", "spec", "timekeeping"])
-def test_an_old_name_works_as_the_first_import(name):
-    """The old name must work even if the new module has not been imported."""
-    names = ", ".join(PUBLIC[name].split())
-    script = f"""
+def test_the_modules_of_the_reference_can_be_imported_under_their_names():
+    run("""
+from distlab.raft import Compaction, committed_index
+from distlab.specs import TwoPhase
+import distlab.experiments.plugin, distlab as dl
+assert (Compaction, committed_index, TwoPhase) == (dl.Compaction, dl.raft.committed_index, dl.specs.TwoPhase)""")
+
+
+@pytest.mark.thorough
+def test_old_names_are_no_attributes():
+    run("""
 import distlab as dl
-import distlab.{name}
-from distlab.{name} import {names}
-assert dl.explore(dl.specs.Peterson()).ok"""
-    subprocess.run([sys.executable, "-c", script], check=True, timeout=100)
+assert not [name for name in ("judging", "history", "network", "_saved") if hasattr(dl, name)]
+assert not hasattr(dl.cluster, "plan") and not hasattr(dl.plot, "_history") and not hasattr(dl.experiments, "failure")""")
 
 
-def test_pickles_open_by_old_names():
-    """The pickles of version 3a7d38f are tested in tests/released."""
-    for name, thing in (
-        ("network", dl.Network),
-        ("raft", dl.Raft),
-        ("explore", dl.explore),
-        ("portrait", dl.NodeSummary),
-    ):
-        assert pickle.loads(f"cdistlab.{name}\n{thing.__name__}\n.".encode()) is thing
+@pytest.mark.parametrize(
+    ("module", "name", "present"),
+    [
+        ("network", "Network", dl.Network),
+        ("raft", "Raft", dl.Raft),
+        ("explore", "explore", dl.explore),
+        ("portrait", "Portrait", dl.NodeSummary),
+        ("cluster.portrait", "LogPortrait", dl.LogSummary),
+        ("judging.history", "History", dl.History),
+        ("cluster.arrivals.rates", "Ramp", dl.Ramp),
+        ("cluster.faults", "Hazard", dl.Hazard),
+        ("experiments.sweep", "Sweep", dl.Sweep),
+        ("plot._sweep", "sweep", dl.plot.sweep),
+    ],
+)
+def test_a_pickle_finds_what_it_names_by_an_old_module(module, name, present):
+    assert unpickled(module, name) is present
+    assert callable(dl.explore) and dl.experiments.sweep is dl.sweep
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("named", ["explore\nexplore", "judging.records\nTrace", "systems.detectors\nTold"])
+def test_an_old_name_works_as_the_first_import(named):
+    pickled = f"cdistlab.{named}\n.".encode()
+    run(f"import pickle; pickle.loads({pickled!r}); import distlab as dl; assert dl.explore(dl.specs.Peterson()).ok")
+
+
+def test_each_row_of_the_tables_leads_to_a_present_module():
+    for module in {*MOVED.values(), *RENAMED, *PACKAGES, *(row.partition(":")[0] for row in MODULES)}:
+        assert import_module(f"distlab.{module}").__name__ == f"distlab.{module}"
+    for module, names in RENAMED.items():
+        assert all(callable(unpickled(module, name)) for name in names)
+
+
+def test_the_old_name_of_a_module_is_the_same_module():
+    for present, old in MODULES.items():
+        if not present.startswith(f"{old}.") or present.count(".") > old.count(".") + 1:
+            assert import_module(f"distlab.{old}") is import_module(f"distlab.{present}")
+    assert import_module("distlab.judging.history") is import_module("distlab.checkers.history")
+
+
+def test_an_unknown_name_is_reported_as_it_was_asked_for():
+    with pytest.raises(ModuleNotFoundError, match="'distlab.judging.nothing'"):
+        import_module("distlab.judging.nothing")
+    with pytest.raises(AttributeError, match="module 'distlab.systems.detectors' has no attribute 'nothing'"):
+        import_module("distlab.systems.detectors").nothing  # noqa: B018
+    assert find_spec("distlab.nothing") is None
 
 
 def test_the_source_of_a_class_can_be_inspected():
-    for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore):
+    for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore, dl.Timeout):
         assert ast.parse(inspect.getsource(it)).body[0].name == it.__name__
-
-
-@pytest.mark.parametrize("name", ["causality", "history", "records", "staleness", "verdict"])
-def test_the_checkers_are_found_in_judging(name):
-    assert import_module(f"distlab.judging.{name}") is import_module(f"distlab.checkers.{name}")
-    assert getattr(dl.judging, name) is getattr(dl.checkers, name)
-
-
-def test_modules_in_subfolders_keep_their_old_paths_and_stored_names():
-    for old, new in REGROUPED.items():
-        if not new.startswith("hosts.patches."):  # some of those are only for one platform
-            assert import_module(f"distlab.{old}") is import_module(f"distlab.{new}")
-        assert find_spec(f"distlab.{new}") and stored_module(f"distlab.{new}") == f"distlab.{old}"
-
-
-@pytest.mark.thorough
-def test_modules_in_subfolders_are_attributes_of_their_old_packages():
-    script = """
-import distlab as dl
-assert dl.cluster.plan.Plan is dl.Plan and dl.hosts.disk.HostDisk and dl.experiments.failure.Failure is dl.Failure
-from distlab.cluster.faults import *
-from distlab.cluster.arrivals.rates import *
-from distlab.experiments.swarm import Swarm
-assert Hazard is dl.Hazard and dl.experiments.swarm is dl.swarm"""
-    subprocess.run([sys.executable, "-c", script], check=True, timeout=100)
-
-
-def test_an_unknown_module_is_reported_by_the_name_that_was_imported():
-    with pytest.raises(ModuleNotFoundError, match="'distlab.judging.nothing'"):
-        import_module("distlab.judging.nothing")
-
-
-def test_a_package_resolves_the_names_that_its_init_file_had():
-    from distlab.systems.gfs import MOST_SERVERS, cluster
-
-    assert MOST_SERVERS == cluster.MOST_SERVERS
-    with pytest.raises(AttributeError, match="module 'distlab.systems.gfs' has no attribute 'nothing'"):
-        dl.systems.gfs.nothing  # noqa: B018
 
 
 def test_stored_digests_do_not_change_when_code_moves():
@@ -158,7 +125,7 @@ class Keeper(dl.Node):
         self.kept = [dl.clocks.Lamport(1, "a"), dl.Operation("a", "read", completed=1.0)]
 """
     save = "dl.Cluster.of([Keeper()]).run_for(1).save('saved')"
-    load = "dl.clocks; assert [*map(type, dl.load('saved', [Keeper]).node('n0').kept)] == [dl.clocks.Lamport, dl.Operation]"
+    load = "assert [*map(type, dl.load('saved', [Keeper]).node('n0').kept)] == [dl.clocks.Lamport, dl.Operation]"
     for script in (save, load):
         subprocess.run([sys.executable, "-c", node + script], cwd=tmp_path, check=True, timeout=100)
 

@@ -29,6 +29,11 @@ def run(script):
 
 # -- names ----------------------------------------------------------------------------------------------------
 
+FIRST_MODULES = (
+    "distlab._compat distlab._compat.migrations distlab._compat.migrations._steps distlab._compat.migrations.names "
+    "distlab._keys distlab._support distlab._support._lazy"
+)
+
 
 @pytest.mark.thorough
 def test_importing_costs_little():
@@ -40,9 +45,7 @@ import distlab as dl
 print(time.process_time() - before, *(it for it in sys.modules if it.startswith("distlab")))"""
     costs, modules = zip(*(run(script).split(maxsplit=1) for _ in range(5)), strict=True)
     assert min(map(float, costs)) < 0.05
-    assert set(modules[0].split()) == {
-        f"distlab{name}" for name in ("", "._compat", "._compat._moved", "._support", "._support._lazy")
-    }
+    assert sorted(modules[0].split()) == ["distlab", *FIRST_MODULES.split()]
 
 
 @pytest.mark.thorough
@@ -122,8 +125,7 @@ loaded()
 try: dl.HashRing
 except AttributeError as error: str(error)
 loaded()"""
-    first = "distlab._compat distlab._compat._moved distlab._support distlab._support._lazy"
-    assert run(script).splitlines() == [first, f"{first} distlab._support._names"]
+    assert run(script).splitlines() == [FIRST_MODULES, f"{FIRST_MODULES} distlab._support._names"]
 
 
 @pytest.mark.parametrize("jedi", [slow(True), False])

@@ -113,10 +113,12 @@ def test_a_sweep_resumes_from_a_file_that_identifies_its_lambda_by_bytecode(tmp_
     with ThreadPoolExecutor(1) as executor:
         dl.sweep(experiment, {}, seeds=1, keep=path, executor=executor)
         head, row = map(json.loads, path.read_text().splitlines())
-        assert head["identity"] != digests.bytecode_identity(experiment)
-        head["identity"], row["result"] = digests.bytecode_identity(experiment), 7
+        assert head["identity"] != digests.digest_of(experiment, digests.all_parts)
+        head |= {"distlab": "0.2.0", "identity": digests.digest_of(experiment, digests.all_parts)}
+        row["result"] = 7
         path.write_text(f"{json.dumps(head)}\n{json.dumps(row)}\n")
-        assert dl.sweep(experiment, {}, seeds=2, keep=path, executor=executor)["value"].tolist() == [7, 1]
+        with pytest.warns(RuntimeWarning, match="started by distlab 0.2.0"):
+            assert dl.sweep(experiment, {}, seeds=2, keep=path, executor=executor)["value"].tolist() == [7, 1]
 
 
 SCRIPT = """

@@ -49,7 +49,7 @@ def held(value, found, depth=0):
     found.setdefault(type(value), value)
     parts = []
     if depth < 5:
-        parts = value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
+        parts = dict.values(value) if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
         parts = [*list(parts)[:50], *getattr(value, "__dict__", {}).values()]
     for part in parts:
         held(part, found, depth + 1)
@@ -109,7 +109,7 @@ def test_no_flipped_bit_of_a_pickle_loads(kind, monkeypatch):
     except dl.SerializationError:
         return  # the class refuses pickling with an explanation
     assert issubclass(kind, type(pickle.loads(whole)))
-    if isinstance(value.__reduce_ex__(4), str):
+    if value is dl.memory.emat:
         return  # pickled by name only
     inside = body(value)
     begin = whole.index(inside)

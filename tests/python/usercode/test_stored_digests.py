@@ -2,7 +2,7 @@
 
 import pickle
 from collections import defaultdict
-from functools import partial
+from functools import partial, wraps
 from importlib import import_module
 
 import numpy as np
@@ -10,7 +10,8 @@ import pytest
 
 import distlab as dl
 from distlab._usercode.digests import identity_of, saved_name
-from distlab.experiments.sweeps._keys import keys_of, text_key
+from distlab._usercode.walker import reduced
+from distlab.experiments.sweeps._keys import keys_of, parts_of_value
 
 
 class Counter(dl.Node):
@@ -44,7 +45,7 @@ VALUES = {
     "tolerance": dl.Tolerance(load={"rate": 4}),
     "rate": dl.Ramp(1, 5, "2s"),
     "package": dl,
-    "modules": [import_module(f"distlab.{name}") for name in ("cluster.plan", "cluster.arrivals", "checkers.history")],
+    "modules": [import_module(f"distlab.{name}") for name in ("cluster.faults.plan", "traffic")],
 }
 KNOWN = {
     "cycle": ("9945234613f6b25f", "d2b6bb8c29e9733227ce605f"),
@@ -58,7 +59,7 @@ KNOWN = {
     "tolerance": ("665f25bde3a0a74c", "974da7a5d77d236ca0e43c34"),
     "rate": ("5a11a54fc8fd1006", "3fe1f6b6299b4022c6e95c35"),
     "package": ("581dfecf032b2365", "106121e2290cee1e016d0b12"),
-    "modules": ("6de3cfc626802f45", "5c0443a533948db232331793"),
+    "modules": ("ff60d5a5525495a0", "20f992179bbf66f56b01d35f"),
 }
 
 
@@ -76,9 +77,19 @@ def test_a_saved_name_covers_private_and_unassigned_slots():
     assert saved_name(Counter()) == "__main__:Counter#source-3c63c3f7"
 
 
-def test_a_row_without_a_key_names_a_class_by_its_old_module():
-    assert text_key({"kind": dl.Hazard}) == """{"kind": "<class 'distlab.cluster.faults.Hazard'>"}"""
+@pytest.mark.parametrize("value", [dl.clocks.Lamport(1, "a"), dl.hashing.HashRing(3), dl.Raft(3)], ids=repr)
+def test_digests_do_not_cover_the_version_in_the_header_of_saved_bytes(value):
+    assert b"distlab save " in pickle.dumps(value)
+    assert not [part for part in reduced(value)[1] if isinstance(part, bytes) and part.startswith(b"distlab save ")]
 
 
 def test_the_package_can_be_pickled_for_a_function_that_uses_it():
     assert pickle.loads(pickle.dumps(dl)) is dl
+
+
+def test_the_key_of_a_function_of_the_package_is_only_its_name():
+    def wrapped(ax):
+        return dl.plot.sweep(ax)
+
+    assert parts_of_value(dl.plot.sweep) == ["distlab.plot._sweep.sweep"]
+    assert keys_of([{"plot": wraps(dl.plot.sweep)(wrapped)}]) != keys_of([{"plot": dl.plot.sweep}])

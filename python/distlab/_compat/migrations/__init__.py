@@ -1,80 +1,10 @@
 """Upgrades the data that earlier versions have stored, when it is opened. No other Python code knows those versions.
 
 Each reader of stored data passes what it has read to :func:`upgrade`. The other modules of this package register the
-steps. They are imported only when old data is opened, and may import any part of distlab.
+steps. They are imported only when old data is opened, and may import any part of distlab. The exception is ``names``,
+which ``import distlab`` needs, since ``pickle.load`` looks for a class before any reader runs.
 """
 
-from __future__ import annotations
-
-from collections import defaultdict
-from collections.abc import Callable
-from functools import cache
-from importlib import import_module
-from pkgutil import iter_modules
-from typing import Any, NamedTuple
-
-from ..._core import __version__
+from ._steps import Parts, is_old, step, upgrade, version_of
 
 __all__ = ["Parts", "is_old", "step", "upgrade", "version_of"]
-
-Parts = dict[str, Any]
-"""The fields of a stored value, by name."""
-
-_Change = Callable[[Parts], None]
-
-
-class _Step(NamedTuple):
-    last_version: tuple[int, ...]
-    change: _Change
-
-
-_STEPS: defaultdict[str, list[_Step]] = defaultdict(list)
-
-
-def step(kind: str, last_version: str) -> Callable[[_Change], _Change]:
-    """Register a function that changes, in place, the parts of a kind of data up to ``last_version``.
-
-    A step also gets the data of all earlier versions, after their own steps. Two releases have stored the version
-    0.2.0, so a step tests for the parts that it replaces.
-    """
-
-    def register(change: _Change) -> _Change:
-        _STEPS[kind].append(_Step(_numbers(last_version), change))
-        return change
-
-    return register
-
-
-def upgrade(kind: str, version: str, parts: Parts) -> Parts:
-    """Return the parts that ``version`` has stored, as this version would store them."""
-    if not is_old(version):
-        return parts
-    _import_steps()
-    upgraded = dict(parts)
-    for last_version, change in sorted(_STEPS[kind], key=lambda known: known.last_version):
-        if _numbers(version) <= last_version:
-            change(upgraded)
-    return upgraded
-
-
-def version_of(saved: bytes) -> str:
-    """Return the version that has written a saved cluster."""
-    if saved.startswith(b"distlab world\n"):
-        return "0.1.0"
-    return saved[: saved.find(b"\n")].decode(errors="replace").rpartition(" ")[2]
-
-
-def is_old(version: str) -> bool:
-    """Return whether a version is earlier than this one."""
-    return _numbers(version) < _numbers(__version__)
-
-
-@cache
-def _numbers(version: str) -> tuple[int, ...]:
-    return tuple(int(number) for number in version.split(".") if number.isdecimal())
-
-
-@cache
-def _import_steps() -> None:
-    for module in iter_modules(__path__):
-        import_module(f"{__name__}.{module.name}")

@@ -14,6 +14,7 @@ import numpy as np
 from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
+from ..._keys import PickledByKey
 from ...distributions import distribution
 from ...errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
 from ...errors.guesses import missing_attribute, suggests_options
@@ -801,7 +802,7 @@ class Call:
         getattr(cluster, self.verb)(*self.arguments)
 
 
-class Schedule(FaultVerbs):
+class Schedule(FaultVerbs, PickledByKey):
     """Schedules faults for one point in time. Returned by :meth:`Cluster.at`."""
 
     def __init__(self, cluster: Cluster, time_ns: int) -> None:

@@ -17,6 +17,7 @@ from ... import units
 from ..._compat._saved import Savable, write_whole
 from ..._compat.migrations.formats import upgraded_plan
 from ..._core import nanoseconds, paired_faults, shrink_plan
+from ..._keys import PickledByKey
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
 from ...checkers.records import table
@@ -704,7 +705,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         return sorted([*chosen.items(), *((rest[i], None if j is None else rest[j]) for i, j in pairs)])
 
 
-class Draft(FaultVerbs):
+class Draft(PickledByKey, FaultVerbs):
     """Adds faults to a plan at one point in time. Returned by :meth:`Plan.at`."""
 
     def __init__(self, plan: Plan, time_ns: int) -> None:

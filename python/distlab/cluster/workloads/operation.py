@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ... import units
+from ..._keys import PickledByKey
 from .path import RequestPath, path_of
 
 if TYPE_CHECKING:
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 __all__ = ["Op"]
 
 
-class Op:
+class Op(PickledByKey):
     """A client operation: a request to a node, and its outcome. It may still be pending.
 
     Attributes

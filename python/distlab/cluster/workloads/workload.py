@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
+from ..._keys import PickledByKey
 from ..._support import _deferred
 from ..._support._caveats import Caveat, reported, scope_of
 from ..._support._room import collected, has_room
@@ -526,7 +527,7 @@ class Request(NamedTuple):
 
 
 @suggests_options
-class Load:
+class Load(PickledByKey):
     """A running workload, with the latencies and outcomes of its operations.
 
     ``pandas.DataFrame(load)`` and ``polars.DataFrame(load)`` have a row for each operation, with the :attr:`columns`.

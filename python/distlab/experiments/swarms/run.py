@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
+from ..._keys import PickledByKey
 from ..._usercode.changes import Versions, versions_of
 from ..._usercode.quitting import raise_if_quit
 from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
@@ -52,7 +53,7 @@ RECOVERY_CHECKS = ("serves again", "converges", "comes to rest")
 
 
 @dataclass(frozen=True)
-class Run:
+class Run(PickledByKey):
     """The settings that all runs of a swarm share. ``healed`` is the time of the final repair, in nanoseconds."""
 
     make: Make

@@ -16,12 +16,13 @@ from pathlib import Path
 from typing import IO, Any, Self
 
 from ... import units
+from ..._compat.migrations import upgrade
 from ..._core import __version__
 from ..._support._caveats import Caveat
 from ..._support._platform import HAS_FILE_LOCKS, sync_file
-from ..._usercode.digests import bytecode_identity, identity_of, name_of, text_of
+from ..._usercode.digests import identity_of, name_of
 from ...errors import ParameterError, SaveFileError, warn
-from ._keys import is_told_by_text, keys_of, text_key
+from ._keys import keys_of
 from ._rows import Row
 
 if sys.platform == "win32":
@@ -34,6 +35,8 @@ FORMAT = "distlab sweep 1"
 _BEGINNING = f'{{"format": "{FORMAT}"'.encode()
 """The first bytes of every checkpoint file."""
 
+_ALLOWED = "a new file, or a file of the same experiment"
+
 _BEFORE: dict[str, str] = {}
 """Maps an experiment's identity after a sweep to the one before, since runs may change it (with a counter, say)."""
 
@@ -45,11 +48,20 @@ class Checkpoint:
     run is repeated, since the cause may have been temporary, such as a full disk. So is a run whose line was truncated,
     as by a power failure. JSON has no NaN or infinity: such a result is null, and is listed in ``nonfinite`` with its
     path. Complete lines are never rewritten, and several processes may append to one file.
+
+    An edited experiment adopts the file by appending a line with its own header, which an interruption cannot damage
+    more than a row. The rows then belong to both experiments.
     """
 
     def __init__(
-        self, path: str | os.PathLike[str] | None, experiment: Callable[..., Any], points: Sequence[Mapping[str, Any]]
+        self,
+        path: str | os.PathLike[str] | None,
+        experiment: Callable[..., Any],
+        points: Sequence[Mapping[str, Any]],
+        *,
+        adopt: bool = False,
     ) -> None:
+        self._may_adopt = adopt
         self.rows: dict[tuple[int, int], Row] = {}
         self._path = None if path is None else Path(path)
         self._points = [] if path is None else points
@@ -58,12 +70,12 @@ class Checkpoint:
         self._file: IO[bytes] | None = None
         self._is_regular = False  # a pipe or a device is only written
         self._experiment = experiment
-        identity = "" if path is None else identity_of(experiment)
+        self._identity = "" if path is None else identity_of(experiment)
         self._head = {
             "format": FORMAT,
             "distlab": __version__,
             "experiment": name_of(experiment),
-            "identity": _BEFORE.get(identity, identity),
+            "identity": _BEFORE.get(self._identity, self._identity),
         }
 
     def __enter__(self) -> Self:
@@ -120,57 +132,58 @@ class Checkpoint:
         for index, key in enumerate(self._keys):
             by_key.setdefault(key, []).append(index)
         by_key.pop(None, None)
-        by_text = None
         with path.open("rb") as file:
             lines = (line for some in file for line in some.splitlines(keepends=True))  # a line may end with CR
             first = next(lines, b"").removeprefix(codecs.BOM_UTF8)
             if _is_cut_short(first) and _BEGINNING.startswith(first.rstrip(b"\0")[: len(_BEGINNING)]):
                 return False
-            if difference := self._difference(head := _header(first, path)):
-                raise ParameterError("keep", str(path), f"a new file, or a file of the same experiment: {difference}")
+            heads = [head := self._upgraded(_header(first, path))]
             for number, line in enumerate(lines, 2):
                 # After a power failure, a block that was not written reads as zeros.
                 if line.isspace() or b"\0" in line or _is_cut_short(line):
                     continue
                 try:
                     row = json.loads(line.decode())
-                    if "key" not in row and by_text is None:
-                        by_text = self._by_text()
-                    indices = by_key.get(row["key"]) if "key" in row else (by_text or {}).get(text_key(row["at"]))
-                    for index in indices if indices and not row.get("error") else ():
+                    if "adopted_by" in row:
+                        heads.append(self._upgraded(dict(row["adopted_by"])))
+                        continue
+                    row = upgrade("sweep row", head["distlab"], {**row, "head": head})
+                    for index in () if row.get("error") else by_key.get(row["key"], ()):
                         self.rows[index, _seed(row)] = _row(index, row)
                 except (LookupError, TypeError, ValueError, RecursionError) as error:
                     problem = f"{type(error).__name__}: {error}"
                     raise SaveFileError(f"{path}: damaged in line {number} ({problem}): delete that line") from error
-        if self.rows and head.get("distlab") != __version__:
+        if all(map(self._difference, heads)):
+            self._adopt(self._difference(heads[-1]))
+        if self.rows and head["distlab"] != __version__:
             warn(
                 RuntimeWarning,
                 "other version",
-                f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
+                f"{path} was started by distlab {head['distlab']}, and this is {__version__}. Its rows are used, "
                 "but the same seed may give another run now. Use a new file to repeat all runs",
             )
         return True
 
-    def _by_text(self) -> dict[str, list[int]]:
-        """Map the text key of each point to its indices, for files of earlier versions. Omit ambiguous points."""
-        found: dict[str, list[int]] = {}
-        for index, point in enumerate(self._points):
-            found.setdefault(text_key(point), []).append(index)
-        return {
-            text: indices
-            for text, indices in found.items()
-            if len({self._keys[it] for it in indices}) == 1 and is_told_by_text(self._points[indices[0]])
-        }
+    def _adopt(self, difference: str) -> None:
+        """Record that the rows of another experiment are those of this one, or refuse the file."""
+        if not self._may_adopt:
+            advice = "Use a new file or, if the edit changes no result, pass adopt=True once to keep the rows"
+            problem = f"{self._path} is not the file of the same experiment: {difference}. {advice}"
+            raise ParameterError("keep", str(self._path), _ALLOWED, problem)
+        self._append(_line({"adopted_by": self._head}))
+
+    def _upgraded(self, head: dict[str, Any]) -> dict[str, Any]:
+        """Return a header of the file as this version would write it."""
+        if not isinstance(version := head.get("distlab"), str) or not re.fullmatch(r"\d+\.\d+\.\d+\S*", version):
+            raise ParameterError("keep", str(self._path), f"{_ALLOWED}: it names {version!r} as its version of distlab")
+        sweep = {"function": self._experiment, "points": self._points, "keys": self._keys}
+        return upgrade("sweep header", version, head | sweep)
 
     def _difference(self, head: Mapping[str, Any]) -> str:
-        """Describe how the experiment in a file's header differs from this one; empty if they are the same."""
-        if not re.fullmatch(r"\d+\.\d+\.\d+\S*", str(head.get("distlab"))):
-            return f"it names {head.get('distlab')!r} as its version of distlab"
+        """Describe how the experiment in a header differs from this one; empty if they are the same."""
         if head.get("experiment") != self._head["experiment"]:
             return f"its experiment is {head.get('experiment')!r}, but this sweep has {self._head['experiment']!r}"
-        if "identity" not in head:
-            return "" if head.get("code") == text_of(self._experiment) else "its code has changed"
-        is_same = head["identity"] in (self._head["identity"], bytecode_identity(self._experiment))
+        is_same = head.get("identity") in (self._head["identity"], self._identity)
         return "" if is_same else "its code or a captured value has changed"
 
 

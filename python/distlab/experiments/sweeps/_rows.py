@@ -25,7 +25,7 @@ class Row(NamedTuple):
     seed: int
     result: Any
     error: str
-    remark: str = ""  # on a warm-up or a plateau; in checkpoints up to version 0.7.0, also in place of the caveats
+    remark: str = ""  # on a warm-up or a plateau
     caveats: tuple[Caveat, ...] = ()  # their figures are the names of the results that they mark
     units: Mapping[str, str] = {}  # of the results that are themselves a time or a throughput of the run
     warnings: Sequence[Notice] = ()

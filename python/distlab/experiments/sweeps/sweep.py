@@ -23,6 +23,7 @@ from ..._support import _deferred
 from ..._support._caveats import NO_STEADY_STATE, Caveat
 from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, TEXT, expect
 from ..._support._room import fits
+from ..._support._rules import Rules, needs, refused
 from ...checkers.records import table
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import suggests_options
@@ -87,7 +88,6 @@ class Sweep(MarkedColumns):
 
     _tables = ()
     _unit: str | None = None  # of the results, if the experiment is built in
-    _remarks: tuple[str, ...] = ()  # in pickles of version 0.5.0, in place of the caveats
     _caveats: Sequence[str] = ()  # the `remark` of each row, if any has one
     _marks: Mapping[str, Mapping[str, Mapping[int, str]]] = {}  # the texts of caveats by result, kind and run
     _units: Mapping[str, str] = {}  # of the results that are a time or a throughput of every run
@@ -173,7 +173,7 @@ class Sweep(MarkedColumns):
     def _unsteady(self, name: str) -> NDArray[np.bool_]:
         """Return the runs whose result has no steady state. That holds for all entries of a summary or for none."""
         names = SUMMARY_ENTRIES if self._has_summaries and name in SUMMARY_ENTRIES else (name,)
-        return self._marked(NO_STEADY_STATE, *names) | np.equal(self._caveats or "", NO_STEADY_STATE)
+        return self._marked(NO_STEADY_STATE, *names)
 
     def _where(self, is_chosen: NDArray[np.bool_]) -> str:
         """Name the grid points of some runs, as in " at rate=150 and rate=180"; empty if they are at all points."""
@@ -223,7 +223,7 @@ class Sweep(MarkedColumns):
         chosen = {reason: np.any([own == reason for own in losses], axis=0) for reason in (NO_STEADY_STATE, NO_VALUE)}
         chosen[NO_STEADY_STATE] |= np.any([self._unsteady(name) for name in names], axis=0)
         for remark in filter(None, dict.fromkeys(self._caveats)):
-            chosen[remark] = chosen.get(remark, False) | np.equal(self._caveats, remark)
+            chosen[remark] = np.equal(self._caveats, remark)
         for caveat in self._caveats_of(*names):
             chosen[caveat.kind] = chosen.get(caveat.kind, False) | self._marked(caveat.kind, *names)
         remarks = {
@@ -232,7 +232,7 @@ class Sweep(MarkedColumns):
             for reason, runs in chosen.items()
             if runs.any()
         }
-        return {remark: remark for remark in (*self._remarks, *self._exceptions())} | remarks
+        return {remark: remark for remark in self._exceptions()} | remarks
 
     def _exceptions(self) -> list[str]:
         """Quote the first exception of each type, with the runs that raised that type."""
@@ -352,6 +352,7 @@ class Sweep(MarkedColumns):
 
 
 @suggests_options
+@Rules(adopt=refused(needs("keep")))
 def sweep(
     experiment: Experiment,
     grid: Mapping[str, Iterable[Any]] | None = None,
@@ -359,6 +360,7 @@ def sweep(
     *,
     executor: Any = None,
     keep: str | os.PathLike[str] | None = None,
+    adopt: bool = False,
     progress: bool = False,
     **parameters: Iterable[Any],
 ) -> Sweep:
@@ -382,6 +384,9 @@ def sweep(
     keep : path, optional
         A checkpoint file, to which every row is written as soon as it is ready. If the sweep is interrupted, call it
         again with the same file to resume: only new and failed runs are executed.
+    adopt : bool
+        Whether to keep the rows of ``keep`` although the experiment's code, name or captured values have changed. Use
+        it once, after an edit that changes no result. The file records that, so later calls need no option.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
     **parameters : sequence
@@ -395,8 +400,8 @@ def sweep(
     Raises
     ------
     ParameterError
-        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed; or if
-        the executor's workers cannot load the experiment.
+        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed, and
+        ``adopt`` is not set; or if the executor's workers cannot load the experiment.
     ParameterTypeError
         If the experiment does not take the parameters, or has no ``seed`` although there are several seeds.
 
@@ -413,8 +418,7 @@ def sweep(
     continued with a warning, because the same seed may give another run there.
 
     A row belongs to the content of its parameters, such as the elements of an array or the code of a function. It is
-    run again if that content changes or cannot be read, as for a generator. Old rows without a ``key`` are matched by
-    ``repr``, unless that leaves something out.
+    run again if that content changes or cannot be read, as for a generator.
 
     A function that is sent by value takes along copies of its globals, except to a ``ProcessPoolExecutor`` with an
     ``initializer``. The runs that were lost with a dead worker are repeated, in a new pool if necessary. If a broken
@@ -431,11 +435,11 @@ def sweep(
     >>> bool(fast < slow)
     True
     """
-    reject_collisions(experiment, grid=grid, executor=executor, keep=keep, progress=progress)
+    reject_collisions(experiment, grid=grid, executor=executor, keep=keep, adopt=adopt, progress=progress)
     expect(MAPPING, NONE, grid=grid)
     expect(LIST, INTEGER, seeds=seeds)
     expect(PATH, NONE, keep=keep)
-    expect(FLAG, progress=progress)
+    expect(FLAG, adopt=adopt, progress=progress)
     if not callable(experiment):
         raise ParameterTypeError("experiment", experiment, "a callable")
     varied, chosen = grid_of(experiment, grid or {}, parameters), seed_list(seeds)
@@ -454,7 +458,7 @@ def sweep(
         runner.raise_if_interrupted()
         return Sweep._of_batches(varied, chosen, points, found)._with_unit_of(batch)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
-    with Checkpoint(keep, experiment, points) as kept:
+    with Checkpoint(keep, experiment, points, adopt=adopt) as kept:
         rows = {run: kept.rows[run] for run in runs if run in kept.rows}
         left = [run for run in runs if run not in rows]
 

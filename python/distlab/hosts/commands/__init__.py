@@ -3,7 +3,3 @@
 ``command_lookup.py``, ``running.py`` and ``machine.py`` do these three jobs. ``mounts.py`` and ``system_files.py`` give
 each host its own ``/tmp``, ``/etc/hosts`` and statistics, without namespaces or privileges.
 """
-
-from ..._compat import _moved
-
-_moved.keep_names(__name__)

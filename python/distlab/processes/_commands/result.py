@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Literal
 
+from ..._keys import PickledByKey
 from ..._support._printable import printable, shell_command
 from .causes.cause import Cause
 from .failed_tests import rate_table
@@ -67,7 +68,7 @@ def grouped(runs: Iterable[SeedRun]) -> list[list[SeedRun]]:
 
 
 @dataclass(repr=False)
-class CommandRuns:
+class CommandRuns(PickledByKey):
     """The result of :func:`distlab.run_command`. Printing it gives the report of ``distlab run``.
 
     Attributes

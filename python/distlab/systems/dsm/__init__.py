@@ -1,6 +1,5 @@
 """Distributed shared memory (lecture notes 2.8; Li and Hudak 1989; Keleher et al. 1994)."""
 
-from ..._compat import _moved
 from .arrays import Array
 from .cluster import Dsm, speed_up
 from .costs import TREADMARKS, Costs
@@ -23,5 +22,3 @@ __all__ = [
     "SpeedUp",
     "speed_up",
 ]
-
-_moved.keep_names(__name__)

@@ -13,6 +13,7 @@ import numpy as np
 
 from ... import units
 from ..._core import Request, nanoseconds
+from ..._keys import PickledByKey
 from ...errors import ParameterError, ParameterTypeError, ProgramError
 from ...units import Duration
 from .arrays import MAX_ACCESS_BYTES, Array
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 __all__ = ["BUILT_IN", "ProgramMachine", "begin", "encode_arguments"]
 
 
-class ProgramMachine:
+class ProgramMachine(PickledByKey):
     """The machine on which a program runs. It is the program's first argument, usually called ``m``.
 
     A program yields the requests that these methods return, and receives their results: ``x = yield m.read("x")``.

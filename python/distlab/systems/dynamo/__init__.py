@@ -1,10 +1,7 @@
 """Dynamo: a leaderless, eventually consistent key-value store with tunable quorums (lecture notes, 2.12)."""
 
-from ..._compat import _moved
 from .client import DynamoClient, DynamoOp
 from .cluster import Dynamo
 from .versions import Version, VersionContext
 
 __all__ = ["Dynamo", "DynamoClient", "DynamoOp", "Version", "VersionContext"]
-
-_moved.keep_names(__name__)

@@ -113,10 +113,6 @@ class Quorum(Savable):
         units.count(self.r, "r", most=self._total)
         units.count(self.w, "w", most=self._total)
 
-    def _parts(self) -> dict[str, Any]:
-        # Without votes, the digests in the checkpoints of sweeps stay those of earlier versions.
-        return {name: part for name, part in super()._parts().items() if part is not None}
-
     @property
     def _votes(self) -> dict[str, int]:
         return dict(self.votes or ((f"n{index}", 1) for index in range(self.n)))

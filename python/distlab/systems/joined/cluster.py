@@ -13,6 +13,7 @@ import numpy as np
 
 from ... import units
 from ..._core import World
+from ..._keys import by_key, resolved
 from ..._support import _deferred
 from ..._support._room import fits
 from ..._support._rules import Rule, Rules
@@ -753,7 +754,7 @@ class System(Cluster):
         """Add what a saved file lacks: the class of each part, and the attributes that users have set."""
         load, arguments, state = super().__reduce_ex__(protocol)
         parts = {part._part_name: part._unsaved_attributes() for part in self._each_part()}
-        return _unpickled, (load, arguments, parts), state
+        return by_key(_unpickled, (load, arguments, parts), state)
 
     def _keep_code(self) -> None:
         for part in self._each_part():
@@ -781,8 +782,8 @@ def _nodes_of(fault: Any) -> tuple[str, ...]:
 
 
 def _unpickled(load: Callable[..., System], arguments: tuple[Any, ...], parts: Mapping[str, Any]) -> System:
-    """Load a system, and give its parts these attributes. Pickles hold this function's name."""
-    system = load(*arguments)
+    """Load a system, and give its parts these attributes. Pickles hold this function's key."""
+    system = load(*map(resolved, arguments))
     for name, attributes in parts.items():
-        system._parts[name].update(attributes)
+        system._parts[name].update({key: resolved(value) for key, value in attributes.items()})
     return system

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
 from ..._core import World
+from ..._keys import referred
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.injection import Call
@@ -268,7 +269,7 @@ class Part(_Base):
         self._load_values(notes)
 
     def _unsaved_attributes(self) -> dict[str, Any]:
-        return super()._unsaved_attributes() | {"_part_class": self._part_class}
+        return super()._unsaved_attributes() | {"_part_class": referred(self._part_class)}
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return operator.getitem, (self._system, self._part_name)

@@ -1,6 +1,5 @@
 """Raft: consensus by an elected leader that replicates its log (lecture notes 2.3; Ongaro and Ousterhout 2014)."""
 
-from ..._compat import _moved
 from .client import Client
 from .cluster import Raft
 from .compaction import Compaction, LogSnapshot
@@ -19,5 +18,3 @@ __all__ = [
     "committed_index",
     "vote_result",
 ]
-
-_moved.keep_names(__name__)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Self
 
 from ... import units
+from ..._keys import PickledByKey
 from ...cluster import Op
 from ...errors import ParameterError
 from ...units import Duration
@@ -23,7 +24,7 @@ MARK = "#"
 """Separates a client's name from the number of its session, in the name of the session's node."""
 
 
-class Session:
+class Session(PickledByKey):
     """A client session (Ongaro's thesis, section 6.3): it sends one command at a time, each with a serial number.
 
     It runs on its own node. Like any client, it finds the leader and retries until it gets a response. In manual mode

@@ -1,6 +1,5 @@
 """Spanner: externally consistent transactions over replicated groups, using TrueTime (lecture notes, 2.13)."""
 
-from ..._compat import _moved
 from .client import SpannerClient, SpannerRead, SpannerSteps, SpannerTransaction
 from .cluster import HeldLock, InDoubt, KeyVersion, Spanner
 from .rules import SafeTime, WoundWait, commit_stamp, misordered, outcome, safe_time, wound_wait
@@ -22,5 +21,3 @@ __all__ = [
     "safe_time",
     "wound_wait",
 ]
-
-_moved.keep_names(__name__)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import units
 from ..._core import nanoseconds, stored_value
+from ..._keys import PickledByKey
 from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
@@ -113,7 +114,7 @@ class SpannerRead(Op):
         return None if reason is None else str(reason)
 
 
-class SpannerSteps:
+class SpannerSteps(PickledByKey):
     """An interactive read-write transaction, which :meth:`SpannerClient.begin` returns.
 
     The keys that it reads stay locked until it ends: other transactions can read them, but not write them. Its writes

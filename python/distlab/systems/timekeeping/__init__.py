@@ -1,6 +1,5 @@
 """The accuracy of clocks: drifting clocks, samples of a cluster's clocks, and tests of clock synchronization."""
 
-from ..._compat import _moved
 from .accuracy import (
     ClockErrors,
     ClockOffset,
@@ -24,5 +23,3 @@ __all__ = [
     "delta_synchronized",
     "resync_period",
 ]
-
-_moved.keep_names(__name__)

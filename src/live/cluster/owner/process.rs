@@ -179,7 +179,7 @@ impl Supervisor {
             let (program, arguments) = host_command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
             let mut command = Command::new(program);
             // Every version knows this name, so a host with another version can report the mismatch.
-            command.args(arguments).args(["-P", "-m", "distlab._keeper"]);
+            command.args(arguments).args(["-P", "-m", "distlab._support._keeper"]);
             Keeper::remote(command, Job { command: &words, folder: here, log: "/dev/null".as_ref() })?
                 .watch_owner(&python.path)?
         } else {

@@ -1,14 +1,15 @@
 //! The registry of user classes: how their instances are encoded, and how a class is found again by name.
 //!
 //! A file stores only the name of a class, never its code. A process can resolve the classes whose instances
-//! it has encoded before, those passed to it when loading, and data classes in modules that are already
-//! imported.
+//! it has encoded before, those passed to it when loading, the data classes of this package, and those in
+//! modules that are already imported.
 //!
 //! A class may refer to a cluster, so the registry keeps it alive only if data may name it: it keeps one class for each
 //! name of a data class, and for each name that was saved or passed for loading.
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::thread::LocalKey;
 
 use parking_lot::Mutex;
 use pyo3::intern;
@@ -16,6 +17,9 @@ use pyo3::prelude::*;
 use pyo3::types::{PyString, PyTuple, PyType, PyWeakrefReference};
 
 use crate::errors::class::{ParameterTypeError, SerializationError};
+
+/// The module that gives each class its key, and finds the classes of this package by their keys.
+const KEYS: &str = "distlab._keys";
 
 /// The way in which instances of a class are encoded.
 pub enum Shape {
@@ -33,6 +37,8 @@ pub enum Shape {
 pub struct Class {
     /// The name under which the class is saved: `module:qualname`.
     pub key: String,
+    /// Whether the class belongs to this package.
+    pub is_own: bool,
     object: Py<PyWeakrefReference>,
     /// The way in which its instances are encoded.
     pub shape: Shape,
@@ -101,6 +107,8 @@ static REGISTRY: Mutex<Registry> =
 thread_local! {
     /// Whether a file is being loaded with explicitly given classes, which take precedence over all others.
     static OPENING: Cell<bool> = const { Cell::new(false) };
+    /// Whether a file is being loaded, with or without given classes.
+    static LOADING: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Registers and returns `class` if its instances are valid values: a dataclass, named tuple or enumeration.
@@ -136,12 +144,13 @@ pub fn keep(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
 /// Runs `open`, which loads a file, with `classes` taking precedence. A given class also matches by its
 /// qualified name alone, in case it has moved to another module (for example, out of a notebook).
 pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>) -> PyResult<R> {
-    struct Opening;
-    impl Drop for Opening {
+    struct Restore(&'static LocalKey<Cell<bool>>, bool);
+    impl Drop for Restore {
         fn drop(&mut self) {
-            OPENING.set(false);
+            self.0.set(self.1);
         }
     }
+    let _loading = Restore(&LOADING, LOADING.replace(true));
     let known = |it: &Bound<'_, PyAny>| match it.cast::<PyType>() {
         Ok(class) => keep(class),
         Err(_) => Err(ParameterTypeError::new_err(("nodes", it.clone().unbind(), "classes of nodes"))),
@@ -152,9 +161,13 @@ pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>)
     }
     let before = std::mem::replace(&mut REGISTRY.lock().given, given);
     drop(before);
-    OPENING.set(true);
-    let _opening = Opening;
+    let _opening = Restore(&OPENING, OPENING.replace(true));
     open()
+}
+
+/// Returns `true` while a file is being loaded.
+pub(super) fn is_loading() -> bool {
+    LOADING.get()
 }
 
 /// Returns the class named `key` among those passed to `give`. Returns `None` if there is none, or if no file
@@ -173,13 +186,33 @@ fn registered(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
     REGISTRY.lock().by_key.get(key).map(|(class, _)| class.clone()).filter(|class| class.is_alive(py))
 }
 
-/// Resolves a class name, trying the given classes, the registered classes, and then imported modules.
+/// Resolves a class name, trying this package, the given classes, the registered classes, and then imported modules.
 pub fn named(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
     let moved = || {
         let class = find_by_name(&REGISTRY.lock().given, key)?;
         if class.is_alive(py) { Some(class) } else { registered(py, &class.key) }
     };
-    given(key).or_else(|| registered(py, key)).or_else(moved).or_else(|| imported(key))
+    own(py, key)
+        .or_else(|| given(key))
+        .or_else(|| registered(py, key))
+        .or_else(moved)
+        .or_else(|| imported(key))
+}
+
+fn is_own(key: &str) -> bool {
+    key.starts_with("distlab.")
+}
+
+/// Looks up a dataclass, named tuple or enumeration of this package, which imports its module.
+fn own(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
+    if !is_own(key) {
+        return None;
+    }
+    if let Some(class) = registered(py, key) {
+        return (!matches!(class.shape, Shape::Node)).then_some(class);
+    }
+    let found = py.import(KEYS).ok()?.call_method1("find", (key,)).ok()?;
+    of(found.cast::<PyType>().ok()?).ok()?
 }
 
 /// Looks up a dataclass, named tuple or enumeration in a module that is already imported.
@@ -218,11 +251,10 @@ fn qualname(key: &str) -> &str {
 
 fn register(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
     // The key is saved and is part of fingerprints, so a class of the package keeps it when it moves to another module.
-    let moved = class.py().import("distlab._compat._moved")?;
-    let module: String = moved.call_method1("stored_module", (class.module()?,))?.extract()?;
-    let key = format!("{module}:{}", class.qualname()?.to_str()?);
+    let key: String = class.py().import(KEYS)?.call_method1("key_of", (class,))?.extract()?;
     let reference = PyWeakrefReference::new(class)?;
-    let entry = Arc::new(Class { key: key.clone(), object: reference.clone().unbind(), shape });
+    let entry =
+        Arc::new(Class { key: key.clone(), is_own: is_own(&key), object: reference.clone().unbind(), shape });
     let mut registry = REGISTRY.lock();
     registry.by_class.insert(reference, entry.clone());
     let is_kept =

@@ -339,8 +339,12 @@ impl Reader<'_> {
             Token::Set(n) => order::set(py, self.values(py, n)?)?,
             Token::FrozenSet(n) => order::frozen_set(py, self.values(py, n)?)?,
             Token::Object(key, n) => {
-                let object = new_object(py, &*known(py, key)?)?;
-                self.fields(&object, n)?;
+                let class = known(py, key)?;
+                let object = new_object(py, &class)?;
+                match &class.shape {
+                    Shape::Dataclass(names) if class.is_own => self.own_fields(&object, names, n)?,
+                    _ => self.fields(&object, n)?,
+                }
                 object
             }
             Token::Record(key) => {
@@ -376,6 +380,26 @@ impl Reader<'_> {
             set_attribute.call1((object, name, self.value(py)?))?;
         }
         Ok(())
+    }
+
+    /// Sets the fields of a dataclass of this package, whose field names are `names`.
+    ///
+    /// Python completes the fields of a value that is part of a file being loaded, as it does for a pickle. Nodes and
+    /// messages are decoded later, and only need that if they lack a field.
+    fn own_fields(&mut self, object: &Bound<'_, PyAny>, names: &[Py<PyString>], n: usize) -> PyResult<()> {
+        let py = object.py();
+        let mut fields = PyDict::new(py);
+        for _ in 0..n {
+            let name = PyString::intern(py, self.name()?);
+            fields.set_item(name, self.value(py)?)?;
+        }
+        if classes::is_loading() || !names.iter().all(|name| fields.contains(name).unwrap_or(false)) {
+            let saved = py.import(intern!(py, "distlab._compat._saved"))?;
+            fields =
+                saved.call_method1(intern!(py, "stored_fields"), (object.get_type(), fields))?.cast_into()?;
+        }
+        let set_attribute = constructors(py)?.set_attribute.bind(py);
+        fields.iter().try_for_each(|(name, value)| set_attribute.call1((object, name, value)).map(drop))
     }
 }
 

@@ -32,15 +32,6 @@ def test_a_project_without_distlab_loads_neither_numpy_nor_the_core(pytester, ru
     run(apart=True).assert_outcomes(passed=1)
 
 
-def test_importing_a_module_of_the_lazy_package_does_not_hide_the_function_of_the_same_name(pytester):
-    code = (
-        "import distlab.experiments.sweep, distlab.experiments.swarm, distlab as dl;"
-        "from distlab.experiments import promises, scorecard, swarm, sweep;"
-        "assert (promises, scorecard, swarm, sweep) == (dl.promises, dl.scorecard, dl.swarm, dl.sweep)"
-    )
-    assert pytester.runpython_c(code).ret == 0
-
-
 def test_the_plugin_uses_no_private_name_of_pytest():
     folder = Path(dl.__file__).parent / "experiments"
     files = list(folder.rglob("*plugin*.py"))

@@ -35,9 +35,10 @@ def echo(x, seed):
 def kept(tmp_path):
     """A function that sweeps over values with the file ``kept.path``, and returns the results."""
 
-    def sweep(*values, experiment=counted, seeds=1):
+    def sweep(*values, experiment=counted, seeds=1, **options):
         with ThreadPoolExecutor(1) as pool:
-            return dl.sweep(experiment, {"x": values}, seeds, keep=sweep.path, executor=pool)["value"].tolist()
+            found = dl.sweep(experiment, {"x": values}, seeds, keep=sweep.path, executor=pool, **options)
+        return found["value"].tolist()
 
     sweep.path = tmp_path / "runs.jsonl"
     CALLS.clear()
@@ -158,10 +159,11 @@ def test_functions_classes_and_sets_are_recognized_by_another_process(tmp_path):
 
 def without_keys(path):
     """Turn a file into one that a released version would have written."""
-    rows = [json.loads(it) for it in path.read_text().splitlines()]
+    rows = [json.loads(it) for it in path.read_text().replace(dl.__version__, "0.2.0", 1).splitlines()]
     path.write_text("".join(json.dumps({k: v for k, v in it.items() if k != "key"}) + "\n" for it in rows))
 
 
+@pytest.mark.filterwarnings("ignore:.*started by distlab")
 def test_rows_of_released_versions_are_used_if_their_text_shows_the_whole_value(kept):
     whole = [0.5, ("1s", "2s"), {"a": [1]}, Shown(1), Shown, Level.LOW, np.arange(3), dl.Network("5ms", loss=0.1)]
     short = [spike(1), Hidden(1), Named(77), dl.Job(words), kind(1)]
@@ -179,8 +181,10 @@ def test_every_line_is_standard_json_and_restores_nan_and_infinities(kept):
     assert first == ["NaN", "-Infinity", "", '[1.0, {"a": Infinity}, null]', '"nan"']
 
 
+@pytest.mark.filterwarnings("ignore:.*started by distlab")
 def test_nan_in_a_file_of_a_released_version_is_read(kept):
     kept(0, experiment=echo)
+    without_keys(kept.path)
     with kept.path.open("a") as file:
         file.write('{"at": {"x": Infinity}, "seed": 0, "result": -Infinity}\n')
     assert kept(math.inf, experiment=echo) == [-math.inf]
@@ -266,3 +270,43 @@ def test_a_file_of_another_version_is_continued_with_a_warning(kept):
     with pytest.warns(RuntimeWarning, match=f"started by distlab 0.2.0, and this is {dl.__version__}") as caught:
         assert kept(1, 2, 3) == [1, 2, 3]
     assert len(CALLS) == 3 and caught[0].filename == __file__
+
+
+def edited(x, seed):
+    return counted(x, seed)
+
+
+@pytest.mark.parametrize("experiment", [edited, partial(counted)], ids=["renamed", "wrapped"])
+def test_an_edited_experiment_adopts_its_file_once(kept, experiment):
+    kept(1, 2)
+    before = kept.path.read_bytes()
+    with pytest.raises(dl.ParameterError, match="keep: .*same experiment.*adopt=True"):
+        kept(1, 2, experiment=experiment)
+    assert kept.path.read_bytes() == before
+    assert kept(1, 2, 3, experiment=experiment, adopt=True) == [1, 2, 3]
+    adopted = kept.path.read_bytes()
+    assert kept(1, 2, 3, experiment=experiment) == kept(1, 2, 3, experiment=experiment, adopt=True) == kept(1, 2, 3)
+    assert len(CALLS) == 3 and kept.path.read_bytes() == adopted and adopted.startswith(before)
+    with pytest.raises(dl.ParameterError, match="adopt=True"):
+        kept(1, experiment=echo)
+
+
+def test_an_adoption_that_stops_at_any_byte_loses_no_row(kept, monkeypatch):
+    monkeypatch.setattr(os, "fsync", lambda file: None)
+    kept(1, 2)
+    size = kept.path.stat().st_size
+    kept(1, 2, experiment=edited, adopt=True)
+    adopted = kept.path.read_bytes()
+    for end in range(size, len(adopted)):
+        kept.path.write_bytes(adopted[:end])
+        assert kept(1, 2) == kept(1, 2, experiment=edited, adopt=True) == kept(1, 2, experiment=edited) == [1, 2]
+    assert len(CALLS) == 2
+
+
+def test_only_the_file_of_a_sweep_can_be_adopted(kept):
+    kept.path.write_text("notes\n")
+    with pytest.raises(dl.SaveFileError, match="not the rows of a sweep"):
+        kept(1, adopt=True)
+    assert kept.path.read_text() == "notes\n"
+    with pytest.raises(dl.ParameterError, match="adopt.*keep"):
+        dl.sweep(echo, {"x": [1]}, adopt=True)

@@ -239,11 +239,12 @@ print(dl.sweep(found, {"x": [1]}, keep=sys.argv[1], seeds=%s)["value"].tolist())
 @pytest.mark.thorough
 def test_files_that_know_only_the_text_of_an_experiment_are_continued(tmp_path):
     path, code = tmp_path / "runs.jsonl", sha256(inspect.getsource(sweeps.square).encode()).hexdigest()[:16]
-    head = {"format": "distlab sweep 1", "distlab": dl.__version__, "experiment": "support.sweeps.square", "code": code}
+    head = {"format": "distlab sweep 1", "distlab": "0.2.0", "experiment": "support.sweeps.square", "code": code}
     path.write_text(json.dumps(head) + '\n{"at": {"x": 1}, "seed": 0, "result": 77}\n')
-    assert dl.sweep(sweeps.square, {"x": [1, 2]}, keep=path)["value"].tolist() == [77, 4]
+    with pytest.warns(RuntimeWarning, match="started by distlab 0.2.0"):
+        assert dl.sweep(sweeps.square, {"x": [1, 2]}, keep=path)["value"].tolist() == [77, 4]
     path.write_text(json.dumps(head | {"code": "0"}) + "\n")
-    with pytest.raises(dl.ParameterError, match="code has changed"):
+    with pytest.raises(dl.ParameterError, match="code or a captured value has changed"):
         dl.sweep(sweeps.square, {"x": [1]}, keep=path)
 
 

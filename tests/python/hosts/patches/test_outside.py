@@ -24,7 +24,7 @@ def test_nothing_is_patched_before_the_first_cluster_of_hosts(tmp_path):
             return id(value), id(type(value)), id(getattr(value, "__code__", None))
 
         def snapshot():
-            finders = [it for it in sys.meta_path if it.__module__ != "distlab._compat._moved"]  # for distlab's own old names
+            finders = [it for it in sys.meta_path if it.__module__ != "distlab._compat.migrations.names"]  # for old pickles
             found = {"process": (*finders, *gc.callbacks, *map(signal.getsignal, signal.valid_signals()))}
             found["threads and audit hooks"] = len(sys._current_frames()), len(hooks)
             for owner in owners:

@@ -19,7 +19,7 @@ import pytest
 import sys
 import threading
 import distlab as dl
-from distlab.hosts import stuck
+from distlab.hosts.scheduler import stuck
 from distlab.hosts.scheduler.current import outside_hosts, running
 
 held = threading.Lock()

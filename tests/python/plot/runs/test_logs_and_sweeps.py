@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.portrait import LogSummary
+from distlab import LogSummary
 
 matplotlib = pytest.importorskip("matplotlib")
 matplotlib.use("Agg")

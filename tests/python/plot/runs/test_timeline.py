@@ -8,6 +8,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import distlab as dl
+from distlab.cluster.faults.injection import HAZARD_KINDS
 from distlab.plot.runs._lanes import _role_colours
 from distlab.plot.runs._run import Run
 from support.paths import ROOT
@@ -124,7 +125,7 @@ def test_every_fault_lasts_until_its_repair():
 @pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # only the drawing matters
 def test_every_kind_of_random_fault_is_drawn():
     raft = dl.Raft(5, seed=1)
-    raft.nemesis(*dl.cluster.faults.HAZARD_KINDS, until="4s")
+    raft.nemesis(*HAZARD_KINDS, until="4s")
     run = Run.of(raft.run(until="4.1s").trace)
     assert len({it.family for it in run.episodes}) == 6
     assert max(it.end for it in [*run.episodes, *run.splits]) <= 4

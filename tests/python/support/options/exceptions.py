@@ -15,7 +15,7 @@ SILENT = {
         Job.modelled:reduce_output&map_output=0""",
     "asks for what happens anyway": """Dsm:start&protocol=swap Dsm.workload:arrivals=fixed Network:count_kinds
         Network:fifo&latency=0 plot.latency_series:draw=points RequestTrace.from_columns:logged_at&cost=None""",
-    "changes only time, memory or a file": "causality:memory_bytes hashing.compare:repeats sweep:keep",
+    "changes only time, memory or a file": "causality:memory_bytes hashing.compare:repeats sweep:keep,adopt",
     "is a seed or a shuffle beside an argument that leaves it nothing to vary": """memory.Mmu:seed&S=0
         memory.generators.mixed_loop:seed&random_fraction=0 memory.generators.zipf:permute&alpha=0""",
     "is kept as given, for a later workload": "RequestTrace:keys RequestTrace:clients",

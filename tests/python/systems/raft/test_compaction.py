@@ -5,7 +5,7 @@ import copy
 import pytest
 
 import distlab as dl
-from distlab.raft import Compaction, Entry, LogSnapshot
+from distlab.systems.raft import Compaction, Entry, LogSnapshot
 from support.tiers import slow
 
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.raft import committed_index, vote_result
+from distlab.systems.raft import committed_index, vote_result
 
 
 def majority_has(voters, acked, index):
