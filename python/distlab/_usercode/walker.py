@@ -274,7 +274,8 @@ def names_in(code: CodeType) -> tuple[str, ...]:
 def reduced(value: Any, *, uses_copyreg: bool = True) -> str | list[Any]:
     """Return the name of a global, or the constructor, arguments, state, items and pairs that pickle would write."""
     reduce = copyreg.dispatch_table.get(type(value)) if uses_copyreg else None
-    if reduce is None and type(value).__reduce_ex__ is PickledByKey.__reduce_ex__:
+    cls: Any = type(value)
+    if reduce is None and cls.__reduce_ex__ is PickledByKey.__reduce_ex__:
         found: Any = object.__reduce_ex__(value, 4)  # with its class itself, as for any other object
     else:
         found = value.__reduce_ex__(4) if reduce is None else reduce(value)

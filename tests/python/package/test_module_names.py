@@ -61,6 +61,7 @@ assert not hasattr(dl.cluster, "plan") and not hasattr(dl.plot, "_history") and 
         ("cluster.faults", "Hazard", dl.Hazard),
         ("experiments.sweep", "Sweep", dl.Sweep),
         ("plot._sweep", "sweep", dl.plot.sweep),
+        ("plot._style", "MissingExtra", dl.plot.MissingExtra),
     ],
 )
 def test_a_pickle_finds_what_it_names_by_an_old_module(module, name, present):

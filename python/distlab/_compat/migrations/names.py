@@ -47,6 +47,7 @@ MOVED = {
     "node": "cluster.nodes.node",
     "ntp": "systems.timekeeping.ntp",
     "plot._columns": "plot.common._records",
+    "plot._style": "plot.common._style",
     "portrait": "cluster.nodes.portrait",
     "prefabricated": "systems.raft.prefabricated",
     "raft": "systems.raft",

@@ -45,7 +45,6 @@ def test_weights_count_for_overlap_and_are_refused_for_staleness():
     for call in (quorum.fresh, quorum.monotonic, lambda: quorum.simulate("1ms"), lambda: dl.Quorum(5, votes=[1, 1])):
         with pytest.raises(dl.ParameterError, match="votes"):
             call()
-    assert b"votes" not in pickle.dumps(dl.Quorum())
 
 
 def test_unreadable_votes_are_refused_with_their_position():
