@@ -7,19 +7,11 @@ use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use super::criterion::Assessment;
 use super::history::{Kind, number};
 use super::spec::Parts;
-use super::{Error, Flaw, History};
+use super::{Error, Flaw, History, Model, Verdict, Witness};
 
 const ALGORITHM: &str = "total of each read (Jepsen)";
-
-/// Whether a balance may be negative.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Overdrafts {
-    Allowed,
-    Forbidden,
-}
 
 /// The accounts that a read returned, by name, with their balances. `None` is a null balance.
 type Balances = Vec<(String, Option<i128>)>;
@@ -39,7 +31,7 @@ struct Expected {
 ///
 /// The initial value of the history is the total, or a list of [account, balance]. Without one, the first read
 /// gives the total.
-pub(super) fn check(history: &History, overdrafts: Overdrafts) -> Result<Assessment, Error> {
+pub(super) fn check(history: &History, model: Model) -> Result<Verdict, Error> {
     if let Some(row) = history.kind.iter().position(|kind| !matches!(*kind, Kind::TRANSFER | Kind::READ)) {
         return Err(Error::UnknownKind {
             row,
@@ -63,7 +55,7 @@ pub(super) fn check(history: &History, overdrafts: Overdrafts) -> Result<Assessm
             read_count += 1;
             compared +=
                 u64::from(expected.first_read.is_none_or(|first| first != row && !balances.is_empty()));
-            if let Some(flaw) = expected.violation(history, row, &balances, overdrafts) {
+            if let Some(flaw) = expected.violation(history, row, &balances, model) {
                 wrong += 1;
                 first_flaw.get_or_insert(flaw);
             }
@@ -74,8 +66,12 @@ pub(super) fn check(history: &History, overdrafts: Overdrafts) -> Result<Assessm
     }
     let vacuous = "there is no initial total, and no second read of the accounts to compare with the first";
     let vacuous = if read_count == 0 { "no read of the accounts succeeded" } else { vacuous };
-    let vacuous = (first_flaw.is_none() && compared == 0).then(|| vacuous.to_owned());
-    Ok(Assessment { vacuous, ..Assessment::of(ALGORITHM, read_count, first_flaw) })
+    let vacuous = (compared == 0).then(|| vacuous.to_owned());
+    let verdict = match first_flaw {
+        Some(flaw) => Verdict::fails(model, ALGORITHM, flaw),
+        None => Verdict { vacuous, ..Verdict::holds(model, ALGORITHM, Witness::Absence) },
+    };
+    Ok(verdict.after(read_count))
 }
 
 impl Expected {
@@ -118,13 +114,7 @@ impl Expected {
     }
 
     /// Returns the first violation of the read `row`, in the order in which Jepsen tests for them.
-    fn violation(
-        &self,
-        history: &History,
-        row: u32,
-        read: &Balances,
-        overdrafts: Overdrafts,
-    ) -> Option<Flaw> {
+    fn violation(&self, history: &History, row: u32, read: &Balances, model: Model) -> Option<Flaw> {
         let is_overdrawn = |balance: &Option<i128>| balance.is_some_and(|amount| amount < 0);
         let mut culprits = vec![row];
         let (anomaly, problem) =
@@ -151,7 +141,7 @@ impl Expected {
                 ("wrong total", format!("has the total {}, but {source} {}", sum(read), self.total))
             } else {
                 let overdrawn = read.iter().find(|(_, balance)| is_overdrawn(balance));
-                let (account, _) = overdrawn.filter(|_| overdrafts == Overdrafts::Forbidden)?;
+                let (account, _) = overdrawn.filter(|_| model != Model::BankWithNegativeBalances)?;
                 let hint = "the model bank-negative-balances allows that";
                 ("negative balance", format!("has a negative balance for the account {account} ({hint})"))
             };

@@ -4,12 +4,12 @@ use super::error::Error;
 use super::history::{History, Kind};
 use super::model::Model;
 use super::shrink::faithful::{Original, Unlinked};
-use super::shrink::{Counterexample, EFFORT, Limits, smallest_within};
+use super::shrink::{Counterexample, EFFORT, Limits, smallest};
 use super::spec::{Machine, Spec, SpecError};
-use super::verdict::Verdict;
+use super::verdict::{Flaw, Verdict};
 use super::{
-    causal, coarse_times, eventual, linearizable, release, sequential, sessions, siblings, transactions,
-    views,
+    bank, causal, coarse_times, eventual, linearizable, release, sequential, sessions, siblings,
+    transactions, views,
 };
 
 /// The type of the objects on which a history operates.
@@ -25,20 +25,27 @@ pub enum Objects<'a> {
     Versions(Vec<(u32, Vec<u32>)>),
 }
 
-/// A verdict, with a minimal counterexample if the model is violated.
-#[derive(Clone, Debug, PartialEq)]
-pub struct CheckOutcome {
-    /// The verdict.
-    pub verdict: Verdict,
-    /// A sub-history that violates the model on its own.
-    pub counterexample: Option<Counterexample>,
-}
-
 /// Checks a history against a model, with the best available algorithm.
 ///
 /// # Errors
 /// Returns an [`Error`] if the model or the specification is not defined for the history.
 pub fn check(
+    history: &History,
+    model: Model,
+    objects: &mut Objects<'_>,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    let verdict = check_unqualified(history, model, objects, budget)?;
+    match (model, objects, verdict.ok) {
+        (Model::Eventual, Objects::Spec(spec), Some(true)) => {
+            eventual::replicated::qualify(history, spec, budget, verdict)
+        }
+        _ => Ok(verdict),
+    }
+}
+
+/// Like [`check`], but does not examine whether a pass is evidence, which shrinking need not know.
+fn check_unqualified(
     history: &History,
     model: Model,
     objects: &mut Objects<'_>,
@@ -57,7 +64,7 @@ fn dispatch(
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
-    if !model.is_transactional() && history.is_transactional() {
+    if history.is_transactional() && !model.is_transactional() && !model.is_invariant() {
         return Err(Error::NotDefined {
             model,
             what: "transactions".to_owned(),
@@ -101,6 +108,8 @@ fn dispatch(
                 release::check(history, model, budget)
             })
         }
+        (Model::SetFull, _) => eventual::set_full::check(history, budget),
+        (Model::Bank | Model::BankWithNegativeBalances, _) => bank::check(history, model),
         _ => transactions::check(history, model, budget),
     }
 }
@@ -124,9 +133,25 @@ pub fn check_and_shrink(
     model: Model,
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
-) -> Result<CheckOutcome, Error> {
+) -> Result<Verdict, Error> {
     let mut verdict = check(history, model, objects, budget)?;
-    let Some(flaw) = &mut verdict.flaw else { return Ok(CheckOutcome { verdict, counterexample: None }) };
+    if let Some(flaw) = &mut verdict.flaw {
+        let found = counterexample(history, model, flaw, objects, budget);
+        flaw.culprits.retain(|row| found.rows.binary_search(row).is_ok());
+        flaw.counterexample.clone_from(&found.rows);
+        verdict.counterexample = Some(found);
+    }
+    Ok(verdict)
+}
+
+/// Returns a sub-history that shows `flaw`, with the operations that its reason names.
+fn counterexample(
+    history: &History,
+    model: Model,
+    flaw: &Flaw,
+    objects: &mut Objects<'_>,
+    budget: &Budget<'_>,
+) -> Counterexample {
     let unlinked = match (model, &*objects) {
         (Model::Linearizable | Model::Sequential, Objects::Own(_)) => Unlinked::CustomUpdates,
         (Model::Linearizable | Model::Sequential, _) => Unlinked::Updates,
@@ -148,16 +173,22 @@ pub fn check_and_shrink(
         let result = match &mut *objects {
             Objects::Own(machine) => {
                 let mut machine = Renumbered { machine: &mut **machine, rows };
-                check(part, model, &mut Objects::Own(&mut machine), budget)
+                check_unqualified(part, model, &mut Objects::Own(&mut machine), budget)
             }
-            spec => check(part, model, spec, budget),
+            spec => check_unqualified(part, model, spec, budget),
         };
         result.ok().and_then(|verdict| verdict.flaw).is_some_and(|found| original.is_shown_by(rows, &found))
     };
-    let found = smallest_within(history, flaw, &limits, &mut fails);
-    flaw.culprits.retain(|row| found.rows.binary_search(row).is_ok());
-    flaw.counterexample.clone_from(&found.rows);
-    Ok(CheckOutcome { verdict, counterexample: Some(found) })
+    // The culprits of a set or a bank usually fail on their own.
+    if model.is_invariant() {
+        let mut rows = flaw.culprits.clone();
+        rows.sort_unstable();
+        let part = history.select(&rows);
+        if limits.required.iter().all(|row| rows.contains(row)) && fails(&rows, &part) {
+            return Counterexample { rows, history: part };
+        }
+    }
+    smallest(history, flaw, &limits, &mut fails)
 }
 
 /// Maximum number of rows to check without progress while shrinking a history with [`Unlinked`] updates, in
@@ -190,7 +221,8 @@ impl Machine for Renumbered<'_> {
     }
 }
 
-/// Returns the models that apply to a history. Each is listed before the weaker models that it implies.
+/// Returns the models of the [hierarchy](Model::hierarchy) that apply to a history. Each is listed before the weaker
+/// models that it implies.
 pub fn applicable_models(history: &History) -> Vec<Model> {
     let has = |kinds: &[Kind]| history.kind.iter().any(|kind| kinds.contains(kind));
     let only = |kinds: &[Kind]| history.kind.iter().all(|kind| kinds.contains(kind));
@@ -207,7 +239,7 @@ pub fn applicable_models(history: &History) -> Vec<Model> {
         }
         () => |it| matches!(it, Model::Linearizable | Model::Sequential),
     };
-    Model::ALL.into_iter().filter(chosen).collect()
+    Model::hierarchy().filter(chosen).collect()
 }
 
 #[cfg(test)]
@@ -257,7 +289,7 @@ mod tests {
                 }
             }
         }
-        for model in Model::ALL.into_iter().filter(|it| !matches!(it, Model::Release | Model::LazyRelease)) {
+        for model in Model::hierarchy().filter(|it| !matches!(it, Model::Release | Model::LazyRelease)) {
             let held = held[model as usize];
             // Every value that these histories read was written, which is all that read uncommitted requires.
             let may_fail = model != Model::ReadUncommitted;
@@ -279,8 +311,8 @@ mod tests {
                         check(part, model, &mut SPEC(), &Budget::default()).expect("defined").flaw
                     };
                     let result = check_and_shrink(history, model, &mut SPEC(), &Budget::default());
-                    let CheckOutcome { verdict, counterexample } = result.expect("defined");
-                    let (Some(flaw), Some(found)) = (verdict.flaw, counterexample) else { continue };
+                    let verdict = result.expect("defined");
+                    let (Some(flaw), Some(found)) = (verdict.flaw, verdict.counterexample) else { continue };
                     let whole = flaw_of(history).expect("it fails without shrinking too");
                     assert_eq!(
                         (&flaw.reason, &flaw.cycle),

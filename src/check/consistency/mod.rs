@@ -9,8 +9,8 @@
 //!   models on histories of reads and writes.
 //! - [`siblings`] checks multi-value stores, whose reads return all concurrent values of a key.
 //! - [`transactions`] checks isolation levels from read uncommitted to strict serializability.
+//! - `bank` and `eventual::set_full` check the invariants of Jepsen's bank and set tests.
 //!
-//! [`Criterion`] adds Elle's other isolation levels, and the invariants of Jepsen's set and bank tests.
 //! [`shrink`] reduces a failing history to a minimal counterexample.
 
 #[cfg(test)]
@@ -20,7 +20,6 @@ pub mod budget;
 pub mod causal;
 pub mod checker;
 mod coarse_times;
-pub mod criterion;
 #[cfg(test)]
 mod differential_tests;
 pub mod error;
@@ -41,7 +40,6 @@ pub mod verdict;
 pub mod views;
 
 pub use budget::Budget;
-pub use criterion::Criterion;
 pub use error::Error;
 pub use history::History;
 pub use model::Model;

@@ -3,8 +3,11 @@ use std::fmt;
 
 use distlab_data::{Deserialize, Serialize};
 
-/// A consistency model or an isolation level. Each variant is declared before the weaker models that it
-/// implies.
+/// A consistency model, an isolation level, or the invariant of one of Jepsen's tests.
+///
+/// The variants up to `ReadUncommitted` form the [hierarchy](Self::hierarchy), in which each is declared before the
+/// weaker models that it implies. The isolation levels after it have the definitions of Adya (*Weak Consistency*,
+/// 1999) and of Cerone, Bernardi and Gotsman (CONCUR 2015), and the names of `elle.consistency-model`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Model {
@@ -78,13 +81,45 @@ pub enum Model {
     ReadCommitted,
     /// Read uncommitted (Adya's PL-1): no cycle of writes (G0). Reads may return uncommitted values.
     ReadUncommitted,
+    /// Snapshot isolation in which each snapshot includes all transactions that completed before it began
+    /// (Daudjee and Salem 2006).
+    StrongSnapshotIsolation,
+    /// Parallel snapshot isolation: causality without lost updates. It allows long forks.
+    ParallelSnapshotIsolation,
+    /// Adya's PL-FCV. It differs from consistent view only by the store's internal start times, which
+    /// histories do not have.
+    ForwardConsistentView,
+    /// Adya's PL-2+: read committed, and no cycle with exactly one anti-dependency (G-single). Without
+    /// predicate reads, this is also parallel snapshot isolation.
+    ConsistentView,
+    /// Read atomic, and of two transactions that write the same key, one sees the other.
+    UpdateAtomic,
+    /// Adya's PL-2L: read committed, and a read sees all transactions on which the earlier accesses of its
+    /// transaction depend (G-monotonic).
+    MonotonicView,
+    /// Adya's PL-CS: read committed, and no other transaction writes a key between a transaction's read and
+    /// its write of that key (G-cursor, lost update).
+    CursorStability,
+    /// Read committed with a commit order that respects real-time order.
+    StrongReadCommitted,
+    /// Read uncommitted with a commit order that respects real-time order.
+    StrongReadUncommitted,
+    /// Read uncommitted with a commit order that respects session order.
+    StrongSessionReadUncommitted,
+    /// Jepsen's `set-full`: no element of a grow-only set is lost, even if the adds go on to the end.
+    SetFull,
+    /// Jepsen's bank invariant: every read of the accounts has the same total, and no negative balance.
+    Bank,
+    /// Like [`Bank`](Self::Bank), but balances may be negative.
+    #[serde(rename = "bank-negative-balances")]
+    BankWithNegativeBalances,
 }
 
 use Model::*;
 
 impl Model {
     /// All models.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 43] = [
         Linearizable,
         Sequential,
         CausalMemory,
@@ -115,7 +150,25 @@ impl Model {
         StrongSessionReadCommitted,
         ReadCommitted,
         ReadUncommitted,
+        StrongSnapshotIsolation,
+        ParallelSnapshotIsolation,
+        ForwardConsistentView,
+        ConsistentView,
+        UpdateAtomic,
+        MonotonicView,
+        CursorStability,
+        StrongReadCommitted,
+        StrongReadUncommitted,
+        StrongSessionReadUncommitted,
+        SetFull,
+        Bank,
+        BankWithNegativeBalances,
     ];
+
+    /// Returns the models by which histories are classified, and whose [implications](Self::implies) are listed.
+    pub fn hierarchy() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().take_while(|model| *model <= ReadUncommitted)
+    }
 
     /// Returns the name of the model, in lower case with hyphens.
     pub fn name(self) -> &'static str {
@@ -148,18 +201,33 @@ impl Model {
             "strongsessionpl2" => Some(StrongSessionReadCommitted),
             "ser" | "pl3" | "conflictserializable" => Some(Serializable),
             "strongserializable" | "plss" => Some(StrictSerializable),
+            "strongsi" => Some(StrongSnapshotIsolation),
+            "psi" => Some(ParallelSnapshotIsolation),
+            "plfcv" => Some(ForwardConsistentView),
+            "pl2+" => Some(ConsistentView),
+            "ua" => Some(UpdateAtomic),
+            "pl2l" => Some(MonotonicView),
+            "cs" | "plcs" => Some(CursorStability),
+            "strongpl2" => Some(StrongReadCommitted),
+            "strongpl1" => Some(StrongReadUncommitted),
+            "strongsessionpl1" => Some(StrongSessionReadUncommitted),
             _ => None,
         };
-        other.or_else(|| Self::ALL.into_iter().find(|model| normalize(model.name()) == plain))
+        other.or_else(|| Self::ALL.into_iter().find(|model| normalize_model(model.name()) == plain))
     }
 
     /// Returns `true` if this is an isolation level for transactions.
     pub fn is_transactional(self) -> bool {
-        self >= StrictSerializable
+        (StrictSerializable..=StrongSessionReadUncommitted).contains(&self)
     }
 
-    /// Returns the models that this model directly implies. See [`all_implied`](Self::all_implied) for the
-    /// transitive closure.
+    /// Returns `true` if this is the invariant of one of Jepsen's tests, which fixes the type of the objects.
+    pub(super) fn is_invariant(self) -> bool {
+        matches!(self, SetFull | Bank | BankWithNegativeBalances)
+    }
+
+    /// Returns the models that this model directly implies within the [hierarchy](Self::hierarchy). See
+    /// [`all_implied`](Self::all_implied) for the transitive closure.
     pub fn implies(self) -> &'static [Self] {
         match self {
             Linearizable => &[Sequential, Eventual],
@@ -187,9 +255,7 @@ impl Model {
             _ => &[],
         }
     }
-}
 
-impl Model {
     /// Returns all models that this model implies, directly or transitively, in the order of
     /// [`ALL`](Self::ALL).
     pub fn all_implied(self) -> Vec<Self> {
@@ -211,7 +277,7 @@ pub(super) fn normalize(name: &str) -> String {
 }
 
 /// Like [`normalize`], but also turns a noun into its adjective, and drops the suffix `consistency`.
-pub(super) fn normalize_model(name: &str) -> String {
+fn normalize_model(name: &str) -> String {
     let plain = normalize(name).replace("ability", "able").replace("isable", "izable");
     plain.strip_suffix("consistency").unwrap_or(&plain).to_owned()
 }
@@ -243,6 +309,6 @@ mod tests {
         assert_eq!(Model::parse("fifo"), Some(Pram));
         assert_eq!(Model::parse("PL-3"), Some(Serializable));
         assert_eq!(Model::parse("strongest"), None);
-        assert_eq!(Model::parse("PL-2+"), None, "it is a stronger level than PL-2");
+        assert_eq!(Model::parse("PL-2+"), Some(ConsistentView), "it is a stronger level than PL-2");
     }
 }

@@ -1,11 +1,10 @@
 //! The result of a consistency check: a verdict with a witness or a violation.
-use distlab_data::{Deserialize, Serialize};
-
 use super::history::{History, NEVER};
 use super::model::Model;
+use super::shrink::Counterexample;
 
 /// The result of checking a history against a model.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Verdict {
     /// Whether the history satisfies the model, or `None` if the check was inconclusive, usually because the
     /// budget ran out.
@@ -20,10 +19,17 @@ pub struct Verdict {
     pub witness: Option<Witness>,
     /// The violation, if `ok` is `Some(false)`.
     pub flaw: Option<Flaw>,
+    /// A sub-history that fails on its own, if the violation was shrunk.
+    pub counterexample: Option<Counterexample>,
+    /// If there is no violation, a summary of the findings or the cause of an inconclusive check. It may be
+    /// empty.
+    pub remark: String,
+    /// The reason why a pass is no evidence, if the checker knows one.
+    pub vacuous: Option<String>,
 }
 
 /// Evidence that a history satisfies a model.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Witness {
     /// A total order of the operations that took effect, as rows. It omits failed operations, unless their
     /// result constrains the state, and indeterminate (`info`) operations that need not have taken effect.
@@ -35,7 +41,7 @@ pub enum Witness {
 }
 
 /// A violation: evidence that a history does not satisfy a model.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flaw {
     /// The name of the anomaly, such as `stale read` or `G1a`.
     pub anomaly: String,
@@ -53,7 +59,7 @@ pub struct Flaw {
 }
 
 /// An edge of a dependency cycle.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edge {
     /// The row of the operation that must come first.
     pub from: u32,
@@ -120,7 +126,17 @@ impl Verdict {
 
     /// Returns an inconclusive verdict.
     pub fn unknown(model: Model, algorithm: &str) -> Self {
-        Self { ok: None, model, algorithm: algorithm.to_owned(), states: 0, witness: None, flaw: None }
+        Self {
+            ok: None,
+            model,
+            algorithm: algorithm.to_owned(),
+            states: 0,
+            witness: None,
+            flaw: None,
+            counterexample: None,
+            remark: String::new(),
+            vacuous: None,
+        }
     }
 
     /// Sets the number of visited states.

@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use distlab_check::consistency::history::{Access, Builder, Malformed};
-use distlab_check::consistency::transactions::isolation::{Isolation, keeps_sessions};
-use distlab_check::consistency::{Criterion, History, Model};
+use distlab_check::consistency::transactions::isolation::Isolation;
+use distlab_check::consistency::{History, Model};
 use distlab_sim::Outcome;
 use rustc_hash::FxHashMap;
 
@@ -20,11 +20,9 @@ use crate::Record;
 const MAX_UNMERGED: usize = 16;
 
 /// Returns `true` if [`merge`] preserves the verdict on a history and makes its check faster.
-pub(super) fn should_merge(history: &History, level: Criterion) -> bool {
-    let model = level.base();
-    let keeps_real_time = model == Model::StrictSerializable || level == Criterion::StrongSnapshotIsolation;
-    Isolation::of(model) >= Isolation::Causal
-        && (keeps_real_time || !keeps_sessions(model))
+pub(super) fn should_merge(history: &History, model: Model) -> bool {
+    model.isolation() >= Isolation::Causal
+        && (model.keeps_real_time() || !model.keeps_sessions())
         && history.status.iter().filter(|it| **it == Outcome::Info).count() > MAX_UNMERGED
 }
 

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::LazyLock;
 
-use distlab_check::consistency::checker::Objects;
+use distlab_check::consistency::checker::{self, Objects};
 use distlab_check::consistency::history::{Access, Builder, Malformed, NULL};
 use distlab_check::consistency::transactions::isolation::Isolation;
-use distlab_check::consistency::{Budget, Criterion, Flaw, History, Spec};
+use distlab_check::consistency::{Budget, Flaw, History, Model, Spec};
 use distlab_sim::{Invalid, Outcome};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
@@ -28,10 +28,10 @@ const BASE_STEPS: u64 = 500_000_000;
 const STEPS_PER_ACCESS: u64 = 10_000;
 
 /// Returns the requested isolation levels.
-pub(super) fn models(options: &Options) -> Result<BTreeSet<Criterion>, Invalid> {
+pub(super) fn models(options: &Options) -> Result<BTreeSet<Model>, Invalid> {
     static ALLOWED: LazyLock<String> = LazyLock::new(|| {
         let names: Vec<_> =
-            Criterion::all().filter(|it| it.is_transactional()).map(Criterion::name).collect();
+            Model::ALL.into_iter().filter(|it| it.is_transactional()).map(Model::name).collect();
         format!("one or more of {}", names.join(", "))
     });
     let invalid = |value: &str| Invalid::new("consistency_models", value, ALLOWED.as_str());
@@ -39,7 +39,7 @@ pub(super) fn models(options: &Options) -> Result<BTreeSet<Criterion>, Invalid> 
         return Err(invalid("[]"));
     }
     let parse = |name: &String| {
-        Criterion::parse(name).filter(|it| it.is_transactional()).ok_or_else(|| invalid(&format!("{name:?}")))
+        Model::parse(name).filter(|it| it.is_transactional()).ok_or_else(|| invalid(&format!("{name:?}")))
     };
     options.consistency_models.iter().map(parse).collect()
 }
@@ -56,7 +56,7 @@ fn check_levels(run: &Run<'_>, report: &mut Report) -> Result<(), Box<dyn Error>
     let (models, whole) = (models(run.options)?, build(run)?);
     report.tolerated.extend(altered_transaction(run));
     let (missed, unwritten) = suspect_reads(&whole);
-    let requires_own_writes = |model: &Criterion| Isolation::of(model.base()) >= Isolation::ReadAtomic;
+    let requires_own_writes = |model: &Model| model.isolation() >= Isolation::ReadAtomic;
     if !models.iter().any(requires_own_writes) {
         report.tolerated.extend(explain_reads(
             run,
@@ -173,19 +173,19 @@ fn explain_reads(
 fn check_level(
     run: &Run<'_>,
     history: &History,
-    model: Criterion,
+    model: Model,
 ) -> Result<Option<(String, Finding)>, Box<dyn Error>> {
     let has_registers = run.options.workload == Workload::TxnRwRegister;
     let merges_sessions = has_registers && sessions::should_merge(history, model);
     let history = if merges_sessions { &sessions::merge(history, run.records)? } else { history };
     let states = BASE_STEPS + STEPS_PER_ACCESS * history.accesses.key.len() as u64;
     let (budget, mut objects) = (Budget { states, ..Budget::default() }, Objects::Spec(Spec::Kv));
-    let verdict = model.check(history, &mut objects, &budget)?;
+    let verdict = checker::check(history, model, &mut objects, &budget)?;
     verdict.ok.ok_or("the search exceeded its budget; lower the rate, the concurrency or the time limit")?;
     let Some(mut flaw) = verdict.flaw else { return Ok(None) };
     // Shrinking only drops culprits, so it is not needed if all of them can be listed.
     if flaw.culprits.len() > MAX_LISTED {
-        flaw = model.check_and_shrink(history, &mut objects, &budget)?.flaw.unwrap_or(flaw);
+        flaw = checker::check_and_shrink(history, model, &mut objects, &budget)?.flaw.unwrap_or(flaw);
     }
     if merges_sessions && flaw.culprits.iter().any(|row| run.records[*row as usize].outcome == Outcome::Info)
     {

@@ -292,7 +292,7 @@ def test_elles_synonyms_are_accepted(name: str, level: str) -> None:
 def test_an_error_names_the_level_that_was_requested() -> None:
     with pytest.raises(dl.ParameterError, match="cursor-stability is not defined for transactions on both lists"):
         dl.History.parse("[W(x,1) append(y,1)]").check("cursor-stability")
-    with pytest.raises(dl.ParameterError, match="update-atomic is not defined for stores with siblings"):
+    with pytest.raises(dl.ParameterError, match="update-atomic is not defined for stores that return siblings"):
         dl.History.parse("W(x,1)").check("update-atomic", "siblings")
 
 

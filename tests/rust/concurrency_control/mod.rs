@@ -148,7 +148,7 @@ impl Cluster {
 
     pub fn check_history(&self, model: Model) -> Verdict {
         let history = History::of(self.world.history()).unwrap();
-        check_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap().verdict
+        check_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap()
     }
 }
 

@@ -205,9 +205,9 @@ fn check_convergence(cluster: &Cluster, since: Time) -> Result<(), String> {
         _ => false,
     });
     let history = History::of(&asked.cloned().collect::<sim::History<Node>>()).unwrap();
-    let judged =
+    let verdict =
         check_and_shrink(&history, Model::Eventual, &mut Objects::Siblings, &Budget::default()).unwrap();
-    judged.verdict.flaw.map_or(Ok(()), |flaw| Err(format!("eventual: {}", flaw.reason)))
+    verdict.flaw.map_or(Ok(()), |flaw| Err(format!("eventual: {}", flaw.reason)))
 }
 
 /// Returns all configurations that must pass.

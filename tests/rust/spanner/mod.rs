@@ -156,9 +156,9 @@ impl Cluster {
         };
         let ops: sim::History<Node> = self.world.history().ops().iter().filter_map(present).collect();
         let history = History::of(&ops).unwrap();
-        let judged =
+        let verdict =
             check_and_shrink(&history, model, &mut Objects::Spec(Spec::Kv), &Budget::default()).unwrap();
-        match judged.verdict.flaw {
+        match verdict.flaw {
             Some(flaw) => {
                 if std::env::var_os("VERBOSE").is_some() {
                     ops.ops().iter().for_each(|op| eprintln!("{op:?}"));

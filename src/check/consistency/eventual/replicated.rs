@@ -15,7 +15,6 @@
 //! Linearizability implies all these conditions.
 use distlab_sim::{Outcome, Value};
 
-use super::super::criterion::Assessment;
 use super::super::history::{Kind, number};
 use super::super::spec::{Constraint, Parts, Subject, parts};
 use super::super::transactions::{Exhausted, Meter};
@@ -80,8 +79,8 @@ pub(crate) fn qualify(
     history: &History,
     spec: &Spec,
     budget: &Budget<'_>,
-    pass: Assessment,
-) -> Result<Assessment, Error> {
+    pass: Verdict,
+) -> Result<Verdict, Error> {
     let Some(spec) = spec_of(history, spec) else { return Ok(pass) };
     let (keys, mut meter, mut has_effect) = (keys(history, &spec)?, Meter::new(budget), false);
     for rows in (0..keys.len()).map(|key| keys.rows(key)) {
@@ -98,7 +97,7 @@ pub(crate) fn qualify(
             has_effect = true;
             continue;
         }
-        let unknown = |remark| Assessment { ok: None, witness: None, remark, ..pass.clone() };
+        let unknown = |remark| Verdict { ok: None, witness: None, remark, ..pass.clone() };
         let Ok(set) = Set::new(history, rows, set_full::last_read(history, rows).as_slice(), &mut meter)
         else {
             return Ok(unknown(String::new()));
@@ -112,7 +111,7 @@ pub(crate) fn qualify(
     }
     let vacuous = (pass.states > 0 && !has_effect)
         .then(|| format!("nothing is known to have been added to the {}", spec.name()));
-    Ok(Assessment { vacuous, ..pass })
+    Ok(Verdict { vacuous, ..pass })
 }
 
 /// Returns ` of KEY` for an operation that has a key, and otherwise an empty string.

@@ -5,10 +5,9 @@
 //! element that cannot be in the set is a violation too.
 use distlab_sim::{Outcome, Value};
 
-use super::super::criterion::Assessment;
 use super::super::history::{Kind, number};
 use super::super::transactions::Meter;
-use super::super::{Budget, Error, Flaw, History, Spec};
+use super::super::{Budget, Error, Flaw, History, Model, Spec, Verdict, Witness};
 use super::finals::is_read;
 use super::replicated::{keys, of_key};
 use super::set::{Element, Set, violation};
@@ -17,7 +16,7 @@ const ALGORITHM: &str = "timeline of each element (Jepsen's set-full)";
 
 /// Checks a history of adds and reads. Each key is a separate set, and the `states` of the result are the number
 /// of elements.
-pub(crate) fn check(history: &History, budget: &Budget<'_>) -> Result<Assessment, Error> {
+pub(crate) fn check(history: &History, budget: &Budget<'_>) -> Result<Verdict, Error> {
     let is_known = |kind: &Kind| matches!(*kind, Kind::ADD | Kind::BROADCAST | Kind::READ);
     if let Some(row) = history.kind.iter().position(|kind| !is_known(kind)) {
         return Err(Error::UnknownKind {
@@ -32,24 +31,25 @@ pub(crate) fn check(history: &History, budget: &Budget<'_>) -> Result<Assessment
     let (mut tally, mut loss, mut other) = (Tally::default(), None, None);
     for rows in (0..keys.len()).map(|key| keys.rows(key)) {
         let Ok(set) = Set::new(history, rows, last_read(history, rows).as_slice(), &mut meter) else {
-            return Ok(Assessment { algorithm: ALGORITHM.to_owned(), ..Assessment::default() });
+            return Ok(Verdict::unknown(Model::SetFull, ALGORITHM));
         };
         set.elements.iter().for_each(|(value, element)| tally.add(history, value, element));
         loss = loss.or_else(|| first_loss(history, &set));
         other = other.or_else(|| set.duplicate()).or_else(|| set.unexpected_read());
     }
     let count = (tally.stable + tally.lost.len() + tally.never_read) as u64;
-    Ok(match loss.or(other) {
+    let verdict = match loss.or(other) {
         Some(flaw) => {
             let reason = format!("{} {}", flaw.reason, tally.summary());
-            Assessment::of(ALGORITHM, count, Some(Flaw { reason, ..flaw }))
+            Verdict::fails(Model::SetFull, ALGORITHM, Flaw { reason, ..flaw })
         }
-        None => Assessment {
+        None => Verdict {
             remark: tally.summary(),
             vacuous: (tally.stable == 0).then(|| "no element was read after it had been added".to_owned()),
-            ..Assessment::of(ALGORITHM, count, None)
+            ..Verdict::holds(Model::SetFull, ALGORITHM, Witness::Absence)
         },
-    })
+    };
+    Ok(verdict.after(count))
 }
 
 /// Returns the successful read among `rows` that was invoked last.

@@ -34,18 +34,7 @@ pub(super) const EFFORT: u64 = 30_000_000;
 
 /// A predicate that returns `true` if a sub-history fails. It receives the rows in the whole history and the
 /// sub-history. An inconclusive check must return `false`.
-pub type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
-
-/// Returns a minimal sub-history that still fails. The search starts from the operations that the violation
-/// `flaw` names.
-pub fn smallest(history: &History, flaw: &Flaw, fails: &mut Fails<'_>) -> Counterexample {
-    smallest_within(
-        history,
-        flaw,
-        &Limits { effort_without_progress: EFFORT, required: &[], keeps_sources: false },
-        fails,
-    )
-}
+pub(super) type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
 
 /// Restrictions on shrinking.
 pub(super) struct Limits<'a> {
@@ -57,8 +46,14 @@ pub(super) struct Limits<'a> {
     pub keeps_sources: bool,
 }
 
-/// Like [`smallest`], but within `limits`.
-pub(super) fn smallest_within(
+#[cfg(test)]
+impl Limits<'_> {
+    pub const NONE: Self = Self { effort_without_progress: EFFORT, required: &[], keeps_sources: false };
+}
+
+/// Returns a minimal sub-history that still fails. The search starts from the operations that the violation
+/// `flaw` names.
+pub(super) fn smallest(
     history: &History,
     flaw: &Flaw,
     limits: &Limits<'_>,
@@ -175,7 +170,7 @@ mod tests {
     fn shrunk(text: &str, culprits: &[u32], fails: impl Fn(&History) -> bool) -> Vec<String> {
         let history = notation::read(text, None).unwrap().history;
         let flaw = Flaw { culprits: culprits.to_vec(), ..Flaw::default() };
-        let found = smallest(&history, &flaw, &mut |_, part| fails(part));
+        let found = smallest(&history, &flaw, &Limits::NONE, &mut |_, part| fails(part));
         assert_eq!(found.history.len(), found.rows.len());
         (0..found.history.len()).map(|row| found.history.describe_short(row)).collect()
     }

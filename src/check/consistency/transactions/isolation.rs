@@ -6,8 +6,8 @@
 //! ones of its session. Biswas and Enea (2019) and later work, whose algorithms are used here, always assume
 //! session order. The one exception in naming is `transactional-causal`, which includes session order because
 //! causality is usually understood to. The variant without it is Cerone's (2015).
+use super::Model;
 use super::visibility::Visibility;
-use super::{Criterion, Model};
 
 /// An isolation level, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,61 +31,63 @@ pub enum Isolation {
     Serializable,
 }
 
-impl Isolation {
-    /// Returns the isolation level of a transactional model.
-    pub fn of(model: Model) -> Self {
-        match model {
-            Model::ReadUncommitted => Self::ReadUncommitted,
-            Model::ReadCommitted | Model::StrongSessionReadCommitted => Self::ReadCommitted,
-            Model::MonotonicAtomicView | Model::StrongSessionMonotonicAtomicView => Self::MonotonicAtomicView,
-            Model::ReadAtomic | Model::StrongSessionReadAtomic => Self::ReadAtomic,
-            Model::CausalCerone | Model::TransactionalCausal => Self::Causal,
-            Model::Prefix | Model::StrongSessionPrefix => Self::Prefix,
-            Model::SnapshotIsolation | Model::StrongSessionSnapshotIsolation => Self::Snapshot,
-            _ => Self::Serializable,
+impl Model {
+    /// Returns the strongest [`Isolation`] that this isolation level implies.
+    pub fn isolation(self) -> Isolation {
+        match self {
+            Self::ReadUncommitted | Self::StrongSessionReadUncommitted | Self::StrongReadUncommitted => {
+                Isolation::ReadUncommitted
+            }
+            Self::ReadCommitted
+            | Self::StrongSessionReadCommitted
+            | Self::StrongReadCommitted
+            | Self::CursorStability => Isolation::ReadCommitted,
+            Self::MonotonicAtomicView | Self::StrongSessionMonotonicAtomicView | Self::MonotonicView => {
+                Isolation::MonotonicAtomicView
+            }
+            Self::ReadAtomic
+            | Self::StrongSessionReadAtomic
+            | Self::UpdateAtomic
+            | Self::ConsistentView
+            | Self::ForwardConsistentView
+            | Self::ParallelSnapshotIsolation => Isolation::ReadAtomic,
+            Self::CausalCerone | Self::TransactionalCausal => Isolation::Causal,
+            Self::Prefix | Self::StrongSessionPrefix => Isolation::Prefix,
+            Self::SnapshotIsolation
+            | Self::StrongSessionSnapshotIsolation
+            | Self::StrongSnapshotIsolation => Isolation::Snapshot,
+            _ => Isolation::Serializable,
         }
-    }
-}
-
-/// Returns `true` if a transactional model requires session order.
-pub fn keeps_sessions(model: Model) -> bool {
-    !matches!(
-        model,
-        Model::ReadUncommitted
-            | Model::ReadCommitted
-            | Model::MonotonicAtomicView
-            | Model::ReadAtomic
-            | Model::CausalCerone
-            | Model::Prefix
-            | Model::SnapshotIsolation
-            | Model::RepeatableRead
-            | Model::Serializable
-    )
-}
-
-impl Criterion {
-    /// Returns the strongest [`Isolation`] that the checkers establish for this isolation level.
-    pub(super) fn isolation(self) -> Isolation {
-        Isolation::of(self.base())
     }
 
     /// Returns `true` if this isolation level requires session order.
-    pub(super) fn keeps_sessions(self) -> bool {
-        keeps_sessions(self.base()) || self.keeps_real_time() || self == Self::StrongSessionReadUncommitted
+    pub fn keeps_sessions(self) -> bool {
+        self.keeps_real_time()
+            || matches!(
+                self,
+                Self::StrongSessionSerializable
+                    | Self::StrongSessionSnapshotIsolation
+                    | Self::StrongSessionPrefix
+                    | Self::TransactionalCausal
+                    | Self::StrongSessionReadAtomic
+                    | Self::StrongSessionMonotonicAtomicView
+                    | Self::StrongSessionReadCommitted
+                    | Self::StrongSessionReadUncommitted
+            )
     }
 
     /// Returns `true` if this isolation level requires real-time order.
-    pub(super) fn keeps_real_time(self) -> bool {
+    pub fn keeps_real_time(self) -> bool {
         matches!(
             self,
-            Self::Model(Model::StrictSerializable)
+            Self::StrictSerializable
                 | Self::StrongSnapshotIsolation
                 | Self::StrongReadCommitted
                 | Self::StrongReadUncommitted
         )
     }
 
-    /// Returns the requirement on reads that this isolation level adds to its base, if any.
+    /// Returns the requirement on reads that this isolation level adds to its [`isolation`](Self::isolation), if any.
     pub(super) fn visibility(self) -> Option<Visibility> {
         match self {
             Self::CursorStability => Some(Visibility::SameKey),

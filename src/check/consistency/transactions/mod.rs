@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use distlab_sim::Value;
 
 use super::history::{History, Kind};
-use super::{Budget, Criterion, Error, Model, Verdict};
+use super::{Budget, Error, Model, Verdict};
 
 pub mod anomaly;
 mod committed;
@@ -31,6 +31,7 @@ mod visibility;
 
 pub use self::committed::Committed;
 use self::keys::Keys;
+pub use self::lists::check_with_versions;
 pub use self::meter::{Exhausted, Meter};
 
 /// Checks the transactions of a history against an isolation level.
@@ -44,49 +45,23 @@ pub use self::meter::{Exhausted, Meter};
 /// - [`Error::BadOperation`] for an access that does not fit the type of its key.
 /// - [`Error::Initial`] if lists have a non-empty initial value.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    check_level(history, model.into(), budget)
-}
-
-/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
-pub(super) fn check_level(
-    history: &History,
-    level: Criterion,
-    budget: &Budget<'_>,
-) -> Result<Verdict, Error> {
-    let model = level.base();
     on_transactions(history, model, |history| match Keys::of(history)? {
         Keys::Lists => match history.names.values.value(history.initial) {
-            Value::Null | Value::Int(0) => lists::check_level(history, level, budget),
-            Value::List(items) if items.is_empty() => lists::check_level(history, level, budget),
+            Value::Null | Value::Int(0) => lists::check(history, model, budget),
+            Value::List(items) if items.is_empty() => lists::check(history, model, budget),
             initial => Err(Error::Initial {
                 spec: "transactions on lists".to_owned(),
                 value: initial.clone(),
                 allowed: "absent, because all lists start empty".to_owned(),
             }),
         },
-        Keys::Registers => registers::check_level(history, level, budget),
+        Keys::Registers => registers::check(history, model, budget),
         Keys::Mixed => Err(Error::NotDefined {
             model,
             what: "transactions on both lists and registers".to_owned(),
             hint: "pass the version order of each key, or use only lists or only registers".to_owned(),
         }),
     })
-}
-
-/// Like [`check`], but for white-box tests that take the version order of each key from the store's own log.
-///
-/// No level then needs a search, even for registers or for a mix of lists and registers. See
-/// [`lists::check_with_versions`] for the format of `orders`.
-///
-/// # Errors
-/// Returns the errors of [`lists::check_with_versions`].
-pub fn check_with_versions(
-    history: &History,
-    model: Model,
-    orders: &[(u32, Vec<u32>)],
-    budget: &Budget<'_>,
-) -> Result<Verdict, Error> {
-    lists::check_with_versions(history, model, orders, budget)
 }
 
 /// Validates the model, converts plain reads and writes to transactions, and runs `checker` on the result.

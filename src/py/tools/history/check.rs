@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use distlab_check::consistency::checker::Objects;
-use distlab_check::consistency::criterion::Assessment;
+use distlab_check::consistency::checker::{self, Objects};
 use distlab_check::consistency::spec::{Machine, Spec, StateMachine};
-use distlab_check::consistency::{Budget, Criterion, Error, Flaw, History, Model, Witness};
+use distlab_check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 use distlab_components::store::MachineKind;
 use distlab_py_convert::errors::class::{HistoryError, ParameterError};
 use distlab_py_convert::errors::{bad_type, bad_value};
@@ -52,10 +51,10 @@ impl NativeSpec {
 }
 
 /// Parses the name of a model.
-pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Criterion> {
+pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Model> {
     let text: String = name.extract()?;
-    let names: Vec<_> = Criterion::all().map(Criterion::name).collect();
-    Criterion::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
+    let names = Model::ALL.map(Model::name);
+    Model::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
 }
 
 /// Returns the standard name of a specification, or `None` if there is no such specification.
@@ -69,7 +68,7 @@ pub(super) fn spec_name(name: &str) -> Option<&'static str> {
 /// overrides the history's.
 fn subject<'py>(
     history: &PyHistory,
-    model: Criterion,
+    model: Model,
     given: &Bound<'py, PyAny>,
 ) -> PyResult<(Bound<'py, PyAny>, Arc<History>)> {
     let Ok(both) = given.cast::<PyDict>() else { return Ok((given.clone(), history.core.clone())) };
@@ -79,7 +78,7 @@ fn subject<'py>(
     let mut core = (*history.core).clone();
     let name = spec.extract::<String>().ok();
     let chosen = name.map_or_else(|| Some(Spec::infer(&core)), |name| Spec::parse(&name));
-    let is_bank = matches!(model, Criterion::Bank | Criterion::BankWithNegativeBalances);
+    let is_bank = matches!(model, Model::Bank | Model::BankWithNegativeBalances);
     let initial = initial_value(&initial, is_bank || matches!(chosen, Some(Spec::Bank(_))))?;
     core.initial = Arc::make_mut(&mut core.names).values.intern(initial);
     Ok((spec, Arc::new(core)))
@@ -111,7 +110,7 @@ fn initial_value(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
 pub(super) fn check<'py>(
     py: Python<'py>,
     history: &PyHistory,
-    model: Criterion,
+    model: Model,
     spec: &Bound<'py, PyAny>,
     versions: Option<&Bound<'py, PyAny>>,
     limits: Limits,
@@ -130,7 +129,7 @@ pub(super) fn check<'py>(
         run_without_gil(py, core, model, NativeSpec::Spec(named), limits)?
     } else if spec.is_none() {
         run_without_gil(py, core, model, NativeSpec::Spec(Spec::infer(core)), limits)?
-    } else if !matches!(model, Criterion::Model(Model::Linearizable | Model::Sequential)) {
+    } else if !matches!(model, Model::Linearizable | Model::Sequential) {
         let allowed =
             format!("None for {model}: only linearizable and sequential accept a user-defined specification");
         return Err(bad_type("spec", spec, allowed));
@@ -150,7 +149,7 @@ pub(super) fn check<'py>(
             None => outcome.map_err(|error| refused(&error))?,
         }
     };
-    show(py, history, model, &outcome)
+    show(py, history, &outcome)
 }
 
 /// Converts a mapping from keys to version orders into IDs. Keys and values that do not occur in the history
@@ -175,33 +174,26 @@ fn read_versions(history: &History, given: &Bound<'_, PyAny>) -> PyResult<Vec<(u
 fn run_without_gil(
     py: Python<'_>,
     core: &History,
-    model: Criterion,
+    model: Model,
     native: NativeSpec,
     limits: Limits,
-) -> PyResult<Assessment> {
+) -> PyResult<Verdict> {
     let deadline = deadline(limits);
     let result = run_interruptible(py, move |cancelled| {
         let stop = || cancelled.is_requested() || deadline.is_some_and(|it| Instant::now() >= it);
         guarded(None, || run(core, model, &mut native.objects(), &budget(limits, &stop), limits.shrink))
     })??;
-    result.map_err(|error| match error {
-        // The error of the core names the model that the criterion refines.
-        Error::NotDefined { what, hint, .. } => {
-            let text = format!("{model} is not defined for {what}; {hint}");
-            ParameterError::new_err(("model", model.name(), "", text))
-        }
-        error => refused(&error),
-    })
+    result.map_err(|error| refused(&error))
 }
 
 /// Runs the checker on this thread with the interpreter lock held, because the specification is written in
 /// Python.
 fn run_with_gil(
     history: &History,
-    model: Criterion,
+    model: Model,
     machine: &mut dyn Machine,
     limits: Limits,
-) -> PyResult<Result<Assessment, Error>> {
+) -> PyResult<Result<Verdict, Error>> {
     let deadline = deadline(limits);
     let stop = || deadline.is_some_and(|it| Instant::now() >= it);
     let budget = budget(limits, &stop);
@@ -219,15 +211,15 @@ fn budget<'a>(limits: Limits, stop: &'a (dyn Fn() -> bool + Sync)) -> Budget<'a>
 
 fn run(
     history: &History,
-    model: Criterion,
+    model: Model,
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
     shrink: bool,
-) -> Result<Assessment, Error> {
+) -> Result<Verdict, Error> {
     if shrink {
-        model.check_and_shrink(history, objects, budget)
+        checker::check_and_shrink(history, model, objects, budget)
     } else {
-        model.check(history, objects, budget)
+        checker::check(history, model, objects, budget)
     }
 }
 
@@ -240,13 +232,8 @@ pub(super) fn refused(error: &Error) -> PyErr {
     }
 }
 
-fn show<'py>(
-    py: Python<'py>,
-    history: &PyHistory,
-    model: Criterion,
-    outcome: &Assessment,
-) -> PyResult<Bound<'py, PyDict>> {
-    let Assessment { ok, algorithm, states, witness, flaw, remark, vacuous, .. } = outcome;
+fn show<'py>(py: Python<'py>, history: &PyHistory, verdict: &Verdict) -> PyResult<Bound<'py, PyDict>> {
+    let Verdict { ok, model, algorithm, states, witness, flaw, counterexample, remark, vacuous } = verdict;
     let nothing = Flaw { reason: remark.clone(), ..Flaw::default() };
     let flaw = flaw.as_ref().unwrap_or(&nothing);
     let shown = PyDict::new(py);
@@ -271,8 +258,7 @@ fn show<'py>(
         Some(Witness::Absence) | None => {}
     }
     shown.set_item("processes", history.core.names.processes.iter().map(|it| &**it).collect::<Vec<_>>())?;
-    let part =
-        outcome.counterexample.as_ref().map(|it| (&it.rows, history.part(&it.rows, it.history.clone())));
+    let part = counterexample.as_ref().map(|it| (&it.rows, history.part(&it.rows, it.history.clone())));
     shown.set_item("rows", part.as_ref().map_or(&vec![], |(rows, _)| rows))?;
     shown.set_item("counterexample", part.map(|(_, it)| Py::new(py, it)).transpose()?)?;
     Ok(shown)

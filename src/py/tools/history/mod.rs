@@ -14,7 +14,7 @@ use distlab_check::consistency::history::formats::jepsen::ReadOptions;
 use distlab_check::consistency::history::formats::{self, ParseError, Timed, Times, notation, spellings};
 use distlab_check::consistency::history::{History, Kind};
 use distlab_check::consistency::transactions::timestamps;
-use distlab_check::consistency::{Criterion, Model, siblings};
+use distlab_check::consistency::{Model, siblings};
 use distlab_py_convert::errors::class::HistoryError;
 use distlab_sim::Outcome;
 use numpy::PyArray1;
@@ -144,7 +144,7 @@ impl PyHistory {
     /// Returns the standard name of a model, given any spelling or synonym.
     #[staticmethod]
     fn model_name(name: &Bound<'_, PyAny>) -> PyResult<&'static str> {
-        check::model(name).map(Criterion::name)
+        check::model(name).map(Model::name)
     }
 
     /// Returns the standard name of a specification, or `None` if there is no such specification.
@@ -258,11 +258,11 @@ impl PyHistory {
         edn::value(value)
     }
 
-    /// Returns the names of the models that apply to the history, and for every model the names of all that
+    /// Returns the names of the models that apply to the history, and for every model of the hierarchy the names of all that
     /// it implies.
     fn ladder(&self) -> (Vec<&'static str>, BTreeMap<&'static str, Vec<&'static str>>) {
         let names = |models: Vec<Model>| models.into_iter().map(Model::name).collect::<Vec<_>>();
-        let implied = Model::ALL.into_iter().map(|it| (it.name(), names(it.all_implied())));
+        let implied = Model::hierarchy().map(|it| (it.name(), names(it.all_implied())));
         (names(applicable_models(&self.core)), implied.collect())
     }
 

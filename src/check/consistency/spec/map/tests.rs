@@ -4,7 +4,7 @@ use super::*;
 use crate::consistency::arbitrary::{Rng, Shape, cases};
 use crate::consistency::budget::Budget;
 use crate::consistency::history::Builder;
-use crate::consistency::shrink::smallest;
+use crate::consistency::shrink::{Limits, smallest};
 use crate::consistency::spec::{Constraint, Spec, naive, parts};
 use crate::consistency::verdict::{Flaw, Verdict};
 use crate::consistency::{linearizable, sequential};
@@ -187,7 +187,7 @@ fn a_counterexample_keeps_the_writes_that_a_scan_saw() {
     let history = history(&rows);
     let fails =
         |part: &History| linearizable::check(part, &Spec::Kv, &Budget::default()).unwrap().ok == Some(false);
-    let found = smallest(&history, &flaw(&rows), &mut |_, part| fails(part));
+    let found = smallest(&history, &flaw(&rows), &Limits::NONE, &mut |_, part| fails(part));
     assert_eq!(found.rows, [8, 9, 10, 11], "the two that it saw and the one that it missed");
 }
 

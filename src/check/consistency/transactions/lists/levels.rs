@@ -11,7 +11,7 @@ use super::snapshot;
 use super::versions::Versions;
 use super::weak;
 use crate::consistency::history::History;
-use crate::consistency::{Budget, Criterion, Flaw, Verdict, Witness};
+use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
 /// The name of the algorithm in verdicts.
 pub(super) const ALGORITHM: &str = "Adya's graph from known versions (Elle 2020)";
@@ -28,23 +28,18 @@ type CommitOrder = Result<Vec<u32>, Flaw>;
 
 /// Checks a history with known versions. If the dependency graph is acyclic, every level holds, and this
 /// takes O(transactions + accesses). Otherwise only the cyclic components are examined further.
-pub(super) fn check(
-    history: &History,
-    versions: &Versions,
-    model: Criterion,
-    budget: &Budget<'_>,
-) -> Verdict {
+pub(super) fn check(history: &History, versions: &Versions, model: Model, budget: &Budget<'_>) -> Verdict {
     let mut meter = Meter::new(budget);
     let bytes = ACCESS_BYTES * history.accesses.key.len() as u64
         + TRANSACTION_BYTES * versions.committed.len() as u64;
     let result =
         meter.afford(bytes).and_then(|()| Checker { history, versions, model }.check_graph(&mut meter));
     let verdict = match result {
-        Err(Exhausted) => Verdict::unknown(model.base(), ALGORITHM),
-        Ok(Err(flaw)) => Verdict::fails(model.base(), ALGORITHM, flaw),
+        Err(Exhausted) => Verdict::unknown(model, ALGORITHM),
+        Ok(Err(flaw)) => Verdict::fails(model, ALGORITHM, flaw),
         Ok(Ok(order)) => {
             let rows = order.iter().map(|it| versions.committed.rows[*it as usize]).collect();
-            Verdict::holds(model.base(), ALGORITHM, Witness::Order(rows))
+            Verdict::holds(model, ALGORITHM, Witness::Order(rows))
         }
     };
     verdict.after(meter.spent())
@@ -53,7 +48,7 @@ pub(super) fn check(
 struct Checker<'a> {
     history: &'a History,
     versions: &'a Versions,
-    model: Criterion,
+    model: Model,
 }
 
 impl Checker<'_> {
@@ -169,7 +164,7 @@ impl Checker<'_> {
         }))
     }
 
-    /// Checks the requirement that a level adds to its base, which must hold.
+    /// Checks the requirement that a level adds to its isolation, which must hold.
     fn check_visibility(
         &self,
         links: &Links,

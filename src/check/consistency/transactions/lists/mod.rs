@@ -12,9 +12,10 @@
 //! Read uncommitted allows reads that these steps reject, and has its own checker in `uncommitted`.
 use std::collections::BTreeMap;
 
+use super::isolation::Isolation;
 use super::keys::Keys;
 use super::on_transactions;
-use crate::consistency::{Budget, Criterion, Error, History, Model, Verdict};
+use crate::consistency::{Budget, Error, History, Model, Verdict};
 
 mod dependencies;
 mod evidence;
@@ -47,20 +48,11 @@ mod weak;
 /// Returns [`Error::BadOperation`] if an element is appended twice to a key, and [`Error::NotDefined`] if the
 /// model is not an isolation level.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    check_level(history, model.into(), budget)
+    on_transactions(history, model, |history| infer_and_check(history, model, &|_| None, budget))
 }
 
-/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
-pub(super) fn check_level(
-    history: &History,
-    level: Criterion,
-    budget: &Budget<'_>,
-) -> Result<Verdict, Error> {
-    on_transactions(history, level.base(), |history| infer_and_check(history, level, &|_| None, budget))
-}
-
-/// Like [`check`], but with a given version order for each key. This also supports registers, and histories
-/// that mix them with lists.
+/// Like [`check`], but with a given version order for each key, such as that of the store's own log. This also
+/// supports registers and histories that mix them with lists, and needs no search for them.
 ///
 /// Keys and values are IDs in `names.values`. An order may start with the initial value, and may contain
 /// either all writes of a transaction to the key or only its last. Values that no operation wrote are
@@ -79,17 +71,6 @@ pub fn check_with_versions(
     orders: &[(u32, Vec<u32>)],
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
-    check_level_with_versions(history, model.into(), orders, budget)
-}
-
-/// Like [`check_with_versions`], for any isolation level. The model of the verdict is the base of the level.
-pub(crate) fn check_level_with_versions(
-    history: &History,
-    level: Criterion,
-    orders: &[(u32, Vec<u32>)],
-    budget: &Budget<'_>,
-) -> Result<Verdict, Error> {
-    let model = level.base();
     let by_key: BTreeMap<u32, &[u32]> = orders.iter().map(|(key, order)| (*key, order.as_slice())).collect();
     let mut numbers = orders.iter().flat_map(|(key, order)| order.iter().chain([key]));
     if let Some(unknown) = numbers.find(|it| **it as usize >= history.names.values.len()) {
@@ -101,22 +82,21 @@ pub(crate) fn check_level_with_versions(
     }
     on_transactions(history, model, |history| {
         Keys::of(history)?;
-        infer_and_check(history, level, &|key| by_key.get(&key).copied(), budget)
+        infer_and_check(history, model, &|key| by_key.get(&key).copied(), budget)
     })
 }
 
 fn infer_and_check(
     history: &History,
-    level: Criterion,
+    model: Model,
     given: infer::Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
-    let model = level.base();
-    if model == Model::ReadUncommitted {
-        return uncommitted::check(history, level, given, budget);
+    if model.isolation() == Isolation::ReadUncommitted {
+        return uncommitted::check(history, model, given, budget);
     }
     match infer::versions(history, given, budget) {
-        Ok(versions) => Ok(levels::check(history, &versions, level, budget)),
+        Ok(versions) => Ok(levels::check(history, &versions, model, budget)),
         Err(infer::Problem::Bad(error)) => Err(error),
         Err(infer::Problem::Flawed(flaw)) => Ok(Verdict::fails(model, levels::ALGORITHM, *flaw)),
         Err(infer::Problem::Stopped) => Ok(Verdict::unknown(model, levels::ALGORITHM)),

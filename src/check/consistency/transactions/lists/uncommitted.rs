@@ -25,7 +25,7 @@ use super::explain::{describe_cycle, order_edge};
 use super::group::{Grouped, list};
 use super::infer::{Given, Problem, is_register};
 use crate::consistency::history::{Access, History, NULL};
-use crate::consistency::{Budget, Criterion, Edge, Error, Flaw, Model, Verdict, Witness};
+use crate::consistency::{Budget, Edge, Error, Flaw, Model, Verdict, Witness};
 
 const ALGORITHM: &str = "write cycles among known versions (Adya 1999)";
 
@@ -35,7 +35,7 @@ const EDGE_BYTES: u64 = 96;
 /// Checks a history against read uncommitted, or one of its variants.
 pub(super) fn check(
     history: &History,
-    level: Criterion,
+    level: Model,
     given: Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
@@ -43,9 +43,9 @@ pub(super) fn check(
     let mut checker =
         Checker { history, is_committed, edges: IndexMap::default(), meter: Meter::new(budget) };
     let verdict = match checker.commit_order(level, given) {
-        Ok(order) => Verdict::holds(Model::ReadUncommitted, ALGORITHM, Witness::Order(order)),
-        Err(Problem::Flawed(flaw)) => Verdict::fails(Model::ReadUncommitted, ALGORITHM, *flaw),
-        Err(Problem::Stopped) => Verdict::unknown(Model::ReadUncommitted, ALGORITHM),
+        Ok(order) => Verdict::holds(level, ALGORITHM, Witness::Order(order)),
+        Err(Problem::Flawed(flaw)) => Verdict::fails(level, ALGORITHM, *flaw),
+        Err(Problem::Stopped) => Verdict::unknown(level, ALGORITHM),
         Err(Problem::Bad(error)) => return Err(error),
     };
     Ok(verdict.after(checker.meter.spent()))
@@ -99,7 +99,7 @@ struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     /// Returns the rows of the committed transactions in an order that agrees with all version orders.
-    fn commit_order<'g: 'a>(&mut self, level: Criterion, given: Given<'g>) -> Result<Vec<u32>, Problem> {
+    fn commit_order<'g: 'a>(&mut self, level: Model, given: Given<'g>) -> Result<Vec<u32>, Problem> {
         let grouped = Grouped::new(self.history);
         let mut keys = Vec::with_capacity(grouped.keys.len());
         for (cell, id) in grouped.keys.iter().enumerate() {

@@ -16,7 +16,7 @@ use super::txns::Txns;
 use super::weak::reads_from;
 use super::{CheckResult, check_fixed_sources, events_of};
 use crate::consistency::history::{Access, History};
-use crate::consistency::{Criterion, Flaw, Model};
+use crate::consistency::{Flaw, Model};
 
 /// Reads of one value that must all have the same source.
 struct Group {
@@ -32,7 +32,7 @@ struct Group {
 pub(super) fn check(
     history: &History,
     from: ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
@@ -42,9 +42,9 @@ pub(super) fn check(
         // Most histories satisfy a level that implies both this one and causal consistency. It leaves far
         // fewer candidates, so try it first.
         let causal = match model.visibility() {
-            _ if model.keeps_real_time() => Criterion::StrongSnapshotIsolation,
-            Some(_) => Model::StrongSessionSnapshotIsolation.into(),
-            None => Model::TransactionalCausal.into(),
+            _ if model.keeps_real_time() => Model::StrongSnapshotIsolation,
+            Some(_) => Model::StrongSessionSnapshotIsolation,
+            None => Model::TransactionalCausal,
         };
         let sessions = Chains::Sessions;
         let stronger = check_within(history, from.clone(), causal, sessions, MAX_CAUSAL_TRIES, meter);
@@ -58,7 +58,7 @@ pub(super) fn check(
 fn check_within(
     history: &History,
     mut from: ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     tries: usize,
     meter: &mut Meter<'_>,
@@ -98,7 +98,7 @@ fn ambiguous_rows(from: &ReadsFrom) -> Vec<u32> {
 fn prune_all(
     history: &History,
     from: &mut ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     groups: &mut Vec<Group>,
     meter: &mut Meter<'_>,
@@ -129,7 +129,7 @@ fn prune_all(
 fn search_sources(
     history: &History,
     from: &mut ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     groups: &mut [Group],
     tries: usize,
@@ -203,7 +203,7 @@ fn involved(flaw: &Flaw, groups: &[Group]) -> Vec<usize> {
 
 /// Groups the ambiguous reads. At read atomic and above, a transaction's reads of the same key and value
 /// share one source.
-fn groups(history: &History, from: &mut ReadsFrom, model: Criterion) -> Vec<Group> {
+fn groups(history: &History, from: &mut ReadsFrom, model: Model) -> Vec<Group> {
     let value = |read: u32| match history.accesses.access[read as usize] {
         Access::Read(value) if !history.is_initial(value) => value,
         _ => 0,

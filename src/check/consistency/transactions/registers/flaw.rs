@@ -346,7 +346,7 @@ fn adya_name(clauses: &[Clause]) -> String {
 pub(super) fn refuted(
     history: &History,
     events: &Events<'_>,
-    model: consistency::Criterion,
+    model: consistency::Model,
     outcome: &Outcome,
 ) -> Flaw {
     let mut culprits: Vec<u32> = outcome.core.iter().map(|txn| events.txns.row[*txn as usize]).collect();

@@ -26,7 +26,7 @@ use self::weak::Saturated;
 use super::isolation::Isolation;
 use super::{Exhausted, Meter};
 use crate::consistency::history::{History, NEVER};
-use crate::consistency::{Budget, Criterion, Error, Flaw, Model, Verdict, Witness};
+use crate::consistency::{Budget, Error, Flaw, Model, Verdict, Witness};
 
 mod chains;
 mod choices;
@@ -59,17 +59,8 @@ const MAX_ROUNDS: usize = 32;
 /// # Errors
 /// Returns [`Error::BadOperation`] for an access to a list.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    check_level(history, model.into(), budget)
-}
-
-/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
-pub(super) fn check_level(
-    history: &History,
-    model: Criterion,
-    budget: &Budget<'_>,
-) -> Result<Verdict, Error> {
     if model.isolation() == Isolation::ReadUncommitted {
-        return super::lists::check_level(history, model, budget); // Dirty reads have no reads-from relation.
+        return super::lists::check(history, model, budget); // Dirty reads have no reads-from relation.
     }
     let algorithm = algorithm(model);
     let mut meter = Meter::new(budget);
@@ -82,14 +73,14 @@ pub(super) fn check_level(
         Ok(from) => without_sessions(history, &from, model, &mut meter),
     };
     let verdict = match result {
-        Ok(CheckResult::Holds(order)) => Verdict::holds(model.base(), algorithm, Witness::Order(order)),
-        Ok(CheckResult::Fails(flaw, _)) => Verdict::fails(model.base(), algorithm, *flaw),
-        Err(Exhausted) => Verdict::unknown(model.base(), algorithm),
+        Ok(CheckResult::Holds(order)) => Verdict::holds(model, algorithm, Witness::Order(order)),
+        Ok(CheckResult::Fails(flaw, _)) => Verdict::fails(model, algorithm, *flaw),
+        Err(Exhausted) => Verdict::unknown(model, algorithm),
     };
     Ok(verdict.after(meter.spent()))
 }
 
-fn algorithm(model: Criterion) -> &'static str {
+fn algorithm(model: Model) -> &'static str {
     match model.isolation() {
         _ if model.visibility().is_some() => "sweep through a commit order, search with backjumping",
         weak if weak < Isolation::Prefix => "least commit order (AWDIT, Moldrup-Pavlogiannis 2025)",
@@ -102,7 +93,7 @@ fn algorithm(model: Criterion) -> &'static str {
 fn check_any_sources(
     history: &History,
     from: &ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
@@ -121,7 +112,7 @@ fn check_any_sources(
 fn without_sessions(
     history: &History,
     from: &ReadsFrom,
-    model: Criterion,
+    model: Model,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
     if model.isolation() < Isolation::Causal {
@@ -159,7 +150,7 @@ fn without_sessions(
 fn fails_alone(
     history: &History,
     from: &ReadsFrom,
-    model: Criterion,
+    model: Model,
     flaw: &Flaw,
     meter: &mut Meter<'_>,
 ) -> bool {
@@ -178,7 +169,7 @@ fn fails_alone(
 fn check_fixed_sources(
     history: &History,
     from: &ReadsFrom,
-    model: Criterion,
+    model: Model,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
@@ -222,7 +213,7 @@ fn sorted(history: &History, events: &Events<'_>, edges: &[graph::Edge]) -> Chec
 }
 
 /// Returns the event layout of a level that needs a version order, or `None` for the weak levels.
-fn shape(model: Criterion) -> Option<Shape> {
+fn shape(model: Model) -> Option<Shape> {
     match model.isolation() {
         Isolation::Prefix => Some(Shape::Prefix),
         Isolation::Snapshot => Some(Shape::Snapshot),
@@ -236,7 +227,7 @@ fn events_of<'a>(
     history: &History,
     txns: &'a Txns,
     shape: Shape,
-    model: Criterion,
+    model: Model,
 ) -> (Events<'a>, Vec<graph::Edge>) {
     let mut events = Events::new(txns, shape);
     let mut known = events.known();
@@ -266,7 +257,7 @@ fn strong_level(
     history: &History,
     txns: &Txns,
     shape: Shape,
-    model: Criterion,
+    model: Model,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
     let (events, known) = events_of(history, txns, shape, model);

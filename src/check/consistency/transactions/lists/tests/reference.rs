@@ -255,7 +255,7 @@ impl<'a> Order<'a> {
     /// Returns `true` if the transaction `other` must be visible to the `i`-th read of `reader`.
     fn must_see(&self, level: Model, other: usize, reader: usize, i: usize) -> bool {
         let before = |of: &dyn Fn(usize) -> bool| (other..reader).any(of);
-        match Isolation::of(level) {
+        match level.isolation() {
             Isolation::ReadUncommitted | Isolation::ReadCommitted => false,
             Isolation::MonotonicAtomicView => {
                 self.reads[reader][..i].iter().any(|read| read.from == Some(other))

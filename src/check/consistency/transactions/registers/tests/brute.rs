@@ -4,7 +4,7 @@ use distlab_sim::Outcome;
 
 use crate::consistency::Model;
 use crate::consistency::history::{Access, History};
-use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
+use crate::consistency::transactions::isolation::Isolation;
 
 /// A transaction reduced to its external reads and final writes.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ pub(super) fn is_legal_order(history: &History, model: Model, rows: &[u32]) -> b
 fn is_legal(history: &History, model: Model, order: &[&Txn]) -> bool {
     let session = |i: usize, j: usize| {
         let (one, other) = (order[i].row, order[j].row);
-        keeps_sessions(model)
+        model.keeps_sessions()
             && history.process[one] == history.process[other]
             && history.invoked[one] < history.invoked[other]
     };
@@ -101,7 +101,7 @@ fn is_legal(history: &History, model: Model, order: &[&Txn]) -> bool {
             }
         }
     }
-    if Isolation::of(model) == Isolation::Serializable {
+    if model.isolation() == Isolation::Serializable {
         return replays(order);
     }
     let mut sources: Vec<Vec<usize>> = order.iter().map(|it| vec![0; it.reads.len()]).collect();
@@ -167,7 +167,7 @@ fn axioms(
         }
     }
     let share = |a: usize, b: usize| a > 0 && b > 0 && order[a - 1].writes.iter().any(|it| writes(b, it.0));
-    let visible = |t2: usize, t3: usize, read: usize| match Isolation::of(model) {
+    let visible = |t2: usize, t3: usize, read: usize| match model.isolation() {
         Isolation::ReadUncommitted | Isolation::ReadCommitted => false,
         Isolation::MonotonicAtomicView => sources[t3 - 1][..read].contains(&t2),
         Isolation::ReadAtomic => direct[t2][t3],

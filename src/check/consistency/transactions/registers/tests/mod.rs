@@ -13,7 +13,7 @@ mod replay;
 
 /// Returns the isolation levels that have a reads-from relation, strongest first.
 fn levels() -> impl Iterator<Item = Model> {
-    Model::ALL.into_iter().filter(|model| model.is_transactional() && *model != Model::ReadUncommitted)
+    Model::hierarchy().filter(|model| model.is_transactional() && *model != Model::ReadUncommitted)
 }
 
 fn verdict_of(history: &History, model: Model) -> Verdict {

@@ -6,7 +6,7 @@ use distlab_sim::Outcome;
 
 use crate::consistency::Model;
 use crate::consistency::history::{Access, History};
-use crate::consistency::transactions::isolation::{Isolation, keeps_sessions};
+use crate::consistency::transactions::isolation::Isolation;
 
 /// The number of executed events of each session, and the value of each key.
 type State = (Vec<usize>, Vec<(u32, u32)>);
@@ -25,7 +25,7 @@ pub(super) fn holds(history: &History, model: Model) -> bool {
     for session in &mut sessions {
         session.retain(|row| history.status[*row as usize] == Outcome::Ok);
     }
-    if !keeps_sessions(model) {
+    if !model.keeps_sessions() {
         sessions = sessions.concat().into_iter().map(|row| vec![row]).collect();
     }
     let mut replay = Replay { history, model, sessions, failed: BTreeSet::new() };
@@ -35,7 +35,7 @@ pub(super) fn holds(history: &History, model: Model) -> bool {
 
 impl Replay<'_> {
     fn run(&mut self, state: State) -> bool {
-        let width = if Isolation::of(self.model) == Isolation::Serializable { 1 } else { 2 };
+        let width = if self.model.isolation() == Isolation::Serializable { 1 } else { 2 };
         let is_left = |session: &usize| state.0[*session] < width * self.sessions[*session].len();
         let left: Vec<usize> = (0..self.sessions.len()).filter(is_left).collect();
         if left.is_empty() {
@@ -76,7 +76,7 @@ impl Replay<'_> {
         }
         if begins
             && width == 2
-            && Isolation::of(self.model) == Isolation::Snapshot
+            && self.model.isolation() == Isolation::Snapshot
             && self.has_write_conflict(&executed, row)
         {
             return None;
