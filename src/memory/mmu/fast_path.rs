@@ -534,7 +534,7 @@ mod tests {
         let bits = [vec![3, 1], vec![2, 2, 4], vec![7], vec![2, 6]][rng.below(4) as usize].clone();
         let upper = (1..bits.len()).map(|_| (rng.below(3) > 0).then(|| shape(rng))).collect();
         let service = |rng: &mut Rng| Service::Constant(rng.below(9) as f64 * 0.1);
-        let policy = paging::Kind::ALL[rng.below(14) as usize];
+        let policy = paging::Kind::ALL[rng.below(paging::Kind::ALL.len() as u64) as usize];
         let policy = if policy == paging::Kind::Opt { paging::Kind::Lru } else { policy };
         Config {
             geometry: Geometry::new(bits.clone(), 4, 4 + bits.iter().sum::<u8>()).unwrap(),

@@ -14,7 +14,7 @@ use super::swap::{Service, Swap, check_duration};
 use super::table::Tables;
 use super::tlb::{Tlb, TlbConfig};
 use super::walk_cache::{WalkCache, WalkCacheConfig};
-use crate::paging::{self, Algorithm, Direct, Policy};
+use crate::paging::{self, Direct, Kind, Policy};
 
 /// The latencies of a machine, in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -73,9 +73,8 @@ pub struct Config {
 }
 
 impl Config {
-    fn algorithm(&self) -> Result<Algorithm, Invalid> {
-        let algorithm = Algorithm::named(&self.policy).filter(|it| *it != Algorithm::Kind(paging::Kind::Opt));
-        algorithm.ok_or_else(|| {
+    fn policy_kind(&self) -> Result<Kind, Invalid> {
+        Kind::named(&self.policy).filter(|kind| *kind != Kind::Opt).ok_or_else(|| {
             let allowed = "fifo, lifo, lru, mru, clock, lfu, random, arc, 2q, s3-fifo, sieve, nru, \
                            enhanced-second-chance or aging (opt would need the future)";
             Invalid::new("policy", &self.policy, allowed)
@@ -304,14 +303,9 @@ pub(super) enum Repeats {
 }
 
 impl Repeats {
-    fn of(algorithm: Algorithm) -> Self {
-        use paging::Kind;
-        let kind = match algorithm {
-            Algorithm::Kind(kind) => kind,
-            Algorithm::Lifo => return Self::Idle,
-        };
+    fn of(kind: Kind) -> Self {
         match kind {
-            Kind::Fifo | Kind::Lru | Kind::Mru | Kind::Random | Kind::TwoQ => Self::Idle,
+            Kind::Fifo | Kind::Lifo | Kind::Lru | Kind::Mru | Kind::Random | Kind::TwoQ => Self::Idle,
             Kind::Clock | Kind::Sieve | Kind::Arc => Self::IdleAfterHit,
             Kind::Lfu | Kind::S3Fifo | Kind::Opt => Self::Count,
             // These policies time their clock interrupts by counting accesses.
@@ -328,10 +322,10 @@ impl Machine {
         let tlb =
             |arrays: &[_], slot| (!arrays.is_empty()).then(|| Tlb::new(arrays, &geometry, config.seed, slot));
         let cache = WalkCache::new(&config.walk_cache, config.seed);
-        let algorithm = config.algorithm()?;
+        let kind = config.policy_kind()?;
         let options = paging::Options { seed: config.seed, ..config.policy_options };
         let policy =
-            config.frames.map(|it| Policy::<Direct>::of(algorithm, it as usize, &options)).transpose()?;
+            config.frames.map(|it| Policy::<Direct>::new(kind, it as usize, &options)).transpose()?;
         let end = config.nested.as_ref().map_or(u64::MAX, NestedConfig::pages_for_frames);
         let mut machine = Self {
             last: geometry.levels() - 1,
@@ -353,7 +347,7 @@ impl Machine {
             counters: Counters::default(),
             fast_misses: Misses::default(),
             rng: Rng::stream(config.seed, Purpose::Memory, 2, 0),
-            repeats: if config.frames.is_some() { Repeats::of(algorithm) } else { Repeats::Idle },
+            repeats: if config.frames.is_some() { Repeats::of(kind) } else { Repeats::Idle },
             geometry,
         };
         for _ in 0..config.processes {

@@ -55,6 +55,9 @@ pub enum Kind {
     /// its counter. Ties go to the oldest page (Tanenbaum).
     #[serde(rename = "aging")]
     Aging,
+    /// Last in, first out: evicts the page that was loaded last.
+    #[serde(rename = "lifo")]
+    Lifo,
 }
 
 /// The description of the allowed policies in the error that rejects [`Kind::Opt`] where pages are accessed
@@ -63,7 +66,7 @@ pub const NEEDS_THE_FUTURE: &str = "a policy that does not need to know the futu
 
 impl Kind {
     /// All policies.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Fifo,
         Self::Lru,
         Self::Mru,
@@ -78,6 +81,7 @@ impl Kind {
         Self::Nru,
         Self::EnhancedSecondChance,
         Self::Aging,
+        Self::Lifo,
     ];
 
     /// Returns the name of the policy.
@@ -97,29 +101,13 @@ impl Kind {
             Self::Nru => "nru",
             Self::EnhancedSecondChance => "enhanced-second-chance",
             Self::Aging => "aging",
+            Self::Lifo => "lifo",
         }
     }
 
     /// Returns the policy called `name`.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.name() == name)
-    }
-}
-
-/// A page replacement policy, including those that [`Kind`] cannot gain without breaking matches on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Algorithm {
-    /// A policy of [`Kind::ALL`].
-    Kind(Kind),
-    /// Last in, first out: evicts the page that was loaded last.
-    Lifo,
-}
-
-impl Algorithm {
-    /// Returns the policy called `name`.
-    pub fn named(name: &str) -> Option<Self> {
-        if name == "lifo" { Some(Self::Lifo) } else { Kind::named(name).map(Self::Kind) }
     }
 }
 

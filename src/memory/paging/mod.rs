@@ -1,6 +1,6 @@
 //! Page replacement (cache eviction) policies, and their simulation on reference strings.
 //!
-//! [`Policy`] is a set of frames that is accessed one page at a time. [`simulate`] replays a whole reference
+//! [`Policy`] is a set of frames that is accessed one page at a time. [`simulate::Run`] replays a whole reference
 //! string through a policy, [`optimal`] implements Belady's optimal policy (Belady 1966), and [`distances`]
 //! computes the misses of LRU for every number of frames in one pass (Mattson et al. 1970).
 //!
@@ -29,7 +29,6 @@ pub use distlab_components::replacement::LruSet;
 use distlab_components::replacement::{lru, page_map};
 pub use index::{Direct, Hashed, Index};
 pub use initial::InitialPage;
-pub use kind::Algorithm;
 pub use kind::{Kind, NEEDS_THE_FUTURE, Options};
 pub use lfu_variants::LfuVariant;
 pub use queue_states::{QueueState, queue_states};

@@ -72,7 +72,9 @@ impl Slow {
     pub fn access(&mut self, page: u64, writes: bool) -> Access<u64> {
         let before = self.resident();
         match self.kind {
-            Kind::Fifo | Kind::Lru | Kind::Mru | Kind::Lfu | Kind::Random | Kind::Opt => self.listed(page),
+            Kind::Fifo | Kind::Lifo | Kind::Lru | Kind::Mru | Kind::Lfu | Kind::Random | Kind::Opt => {
+                self.listed(page)
+            }
             Kind::Clock => self.clock(page),
             Kind::Sieve => self.sieve(page),
             Kind::TwoQ => self.two_q(page),
@@ -106,7 +108,7 @@ impl Slow {
             return self.main.push(entry);
         }
         let at = match self.kind {
-            Kind::Mru => self.main.len() - 1,
+            Kind::Mru | Kind::Lifo => self.main.len() - 1,
             Kind::Lfu => {
                 let least = self.main.iter().map(|(_, uses)| *uses).min().unwrap();
                 self.main.iter().position(|(_, uses)| *uses == least).unwrap()

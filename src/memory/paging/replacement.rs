@@ -7,7 +7,7 @@ use super::aging::Aging;
 use super::clock::{Clock, EnhancedClock, Sieve};
 use super::frequency::Lfu;
 use super::index::Index;
-use super::kind::{AGING_TICK, Algorithm, Kind, NEEDS_THE_FUTURE, NRU_TICK, Options};
+use super::kind::{AGING_TICK, Kind, NEEDS_THE_FUTURE, NRU_TICK, Options};
 use super::lru::Lru;
 use super::plain::{Fifo, Mru, Random};
 use super::scan::{S3Fifo, TwoQ};
@@ -21,7 +21,7 @@ use super::scan::{S3Fifo, TwoQ};
 /// assert_eq!(results, [Access::Filled, Access::Filled, Access::Evicted(0)]);
 /// ```
 #[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "the variants are those of `Kind`")]
+#[expect(missing_docs, reason = "the variants are those of `Kind`, where LIFO uses the queue of FIFO")]
 pub enum Policy<I: Index> {
     Fifo(Fifo<I>),
     Lru(Lru<I::Places>),
@@ -41,21 +41,13 @@ pub enum Policy<I: Index> {
 impl<I: Index> Policy<I> {
     /// Creates `frames` empty frames under the policy `kind`.
     pub fn new(kind: Kind, frames: usize, options: &Options) -> Result<Self, Invalid> {
-        Self::of(Algorithm::Kind(kind), frames, options)
-    }
-
-    /// Like [`new`](Self::new), for any algorithm. LIFO is FIFO's queue with victims from its other end.
-    pub(crate) fn of(algorithm: Algorithm, frames: usize, options: &Options) -> Result<Self, Invalid> {
         options.check()?;
         if frames == 0 {
             return Err(Invalid::new("frames", frames, "at least 1 frame"));
         }
-        let kind = match algorithm {
-            Algorithm::Kind(kind) => kind,
-            Algorithm::Lifo => return Ok(Self::Fifo(Fifo::last_in_first_out(frames))),
-        };
         Ok(match kind {
             Kind::Fifo => Self::Fifo(Fifo::new(frames)),
+            Kind::Lifo => Self::Fifo(Fifo::last_in_first_out(frames)),
             Kind::Lru => Self::Lru(Lru::new(frames)),
             Kind::Mru => Self::Mru(Mru::new(frames)),
             Kind::Clock => Self::Clock(Clock::new(frames, options.insert_referenced)),

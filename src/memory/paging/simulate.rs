@@ -6,7 +6,7 @@ use rayon::prelude::*;
 use super::distances;
 use super::index::{Direct, Hashed, Index, Slots};
 use super::initial::{self, InitialPage, by_last_use};
-use super::kind::{Algorithm, Kind, Options};
+use super::kind::{Kind, Options};
 use super::optimal::{Lookahead, OptAccess};
 use super::page_map::NONE;
 use super::replacement::{Access, Counts, Policy, Replacement, with_concrete};
@@ -66,9 +66,6 @@ const DENSE: u64 = 1 << 16;
 /// Number of references between two checks for cancellation.
 pub(super) const CHUNK: usize = 1 << 17;
 
-const LRU: Algorithm = Algorithm::Kind(Kind::Lru);
-const OPT: Algorithm = Algorithm::Kind(Kind::Opt);
-
 impl References<'_> {
     #[inline]
     fn page(&self, at: usize) -> u64 {
@@ -99,82 +96,43 @@ fn check_count(references: usize) -> Result<(), Invalid> {
     Ok(())
 }
 
-/// Simulates a policy with `frames` initially empty frames, and returns the totals. `keep_going` is polled
-/// periodically, and cancels the run by returning `false`.
-pub fn simulate(
-    references: &References<'_>,
-    kind: Kind,
-    frames: u64,
-    options: &Options,
-    keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Counts, Error> {
-    let run = Run { references: *references, options, initial: &[] };
-    run.simulate(Algorithm::Kind(kind), frames, keep_going, None)
-}
-
-/// Like [`simulate`], but also records the result of each reference in `details`, if given.
-pub fn detailed(
-    references: &References<'_>,
-    kind: Kind,
-    frames: u64,
-    options: &Options,
-    keep_going: &mut dyn FnMut() -> bool,
-    details: Option<&mut Details>,
-) -> Result<Counts, Error> {
-    let run = Run { references: *references, options, initial: &[] };
-    run.simulate(Algorithm::Kind(kind), frames, keep_going, details)
-}
-
-/// Simulates every policy with every number of frames, in parallel. The results are grouped by policy.
-///
-/// Without writes, LRU needs only one pass for all sizes. The next uses for OPT are computed once.
-pub fn compare(
-    references: &References<'_>,
-    kinds: &[Kind],
-    frames: &[u64],
-    options: &Options,
-    keep_going: &(dyn Fn() -> bool + Sync),
-) -> Result<Vec<Counts>, Error> {
-    let algorithms: Vec<Algorithm> = kinds.iter().copied().map(Algorithm::Kind).collect();
-    Run { references: *references, options, initial: &[] }.compare(&algorithms, frames, keep_going)
-}
-
 impl Run<'_> {
-    /// Implements [`simulate`] and [`detailed`].
+    /// Simulates a policy with `frames` frames, and returns the totals. `details`, if given, receives the result of
+    /// each reference. `keep_going` is polled periodically, and cancels the run by returning `false`.
     pub fn simulate(
         &self,
-        algorithm: Algorithm,
+        kind: Kind,
         frames: u64,
         keep_going: &mut dyn FnMut() -> bool,
         details: Option<&mut Details>,
     ) -> Result<Counts, Error> {
         let frames = self.check(frames)?;
-        if algorithm == OPT {
+        if kind == Kind::Opt {
             return self.optimal(&self.lookahead(keep_going)?, frames, keep_going, details);
         }
-        self.online(algorithm, frames, keep_going, details)
+        self.online(kind, frames, keep_going, details)
     }
 
-    /// Implements [`compare`].
+    /// Simulates every policy with every number of frames, in parallel. The results are grouped by policy.
+    ///
+    /// Without writes, LRU needs only one pass for all sizes. The next uses for OPT are computed once.
     pub fn compare(
         &self,
-        algorithms: &[Algorithm],
+        kinds: &[Kind],
         frames: &[u64],
         keep_going: &(dyn Fn() -> bool + Sync),
     ) -> Result<Vec<Counts>, Error> {
         let sizes = frames.iter().map(|count| self.check(*count)).collect::<Result<Vec<_>, _>>()?;
         let lookahead =
-            algorithms.contains(&OPT).then(|| self.lookahead(&mut || keep_going())).transpose()?;
-        let lru_in_one_pass = algorithms.contains(&LRU) && !self.has_dirty_pages() && frames.len() > 1;
+            kinds.contains(&Kind::Opt).then(|| self.lookahead(&mut || keep_going())).transpose()?;
+        let lru_in_one_pass = kinds.contains(&Kind::Lru) && !self.has_dirty_pages() && frames.len() > 1;
         let lru = lru_in_one_pass.then(|| self.lru_misses(&mut || keep_going())).transpose()?;
-        let cells: Vec<(Algorithm, usize)> = algorithms
-            .iter()
-            .flat_map(|algorithm| sizes.iter().map(move |size| (*algorithm, *size)))
-            .collect();
-        let run = |&(algorithm, size): &(Algorithm, usize)| match (algorithm, &lookahead, &lru) {
-            (LRU, _, Some(misses)) => Ok(self.of_lru(misses, size)),
-            (OPT, Some(lookahead), _) => self.optimal(lookahead, size, &mut || keep_going(), None),
-            _ => self.online(algorithm, size, &mut || keep_going(), None),
+        let cells: Vec<(Kind, usize)> =
+            kinds.iter().flat_map(|kind| sizes.iter().map(move |size| (*kind, *size))).collect();
+        let run = |&(kind, size): &(Kind, usize)| match (kind, &lookahead, &lru) {
+            (Kind::Lru, _, Some(misses)) => Ok(self.of_lru(misses, size)),
+            (Kind::Opt, Some(lookahead), _) => self.optimal(lookahead, size, &mut || keep_going(), None),
+            _ => self.online(kind, size, &mut || keep_going(), None),
         };
         in_pool(|| cells.par_iter().map(run).collect())
     }
@@ -222,16 +180,16 @@ impl Run<'_> {
     /// Simulates any policy but OPT.
     fn online(
         &self,
-        algorithm: Algorithm,
+        kind: Kind,
         frames: usize,
         keep_going: &mut dyn FnMut() -> bool,
         details: Option<&mut Details>,
     ) -> Result<Counts, Error> {
         if self.is_dense() {
-            let policy = Policy::<Direct>::of(algorithm, frames, self.options)?;
+            let policy = Policy::<Direct>::new(kind, frames, self.options)?;
             return self.replay(policy, |page| page as u32, keep_going, details);
         }
-        let policy = Policy::<Hashed>::of(algorithm, frames, self.options)?;
+        let policy = Policy::<Hashed>::new(kind, frames, self.options)?;
         self.replay(policy, |page| page, keep_going, details)
     }
 

@@ -2,7 +2,7 @@
 use distlab_sim::{Purpose, Rng};
 
 use super::reference::Slow;
-use super::simulate::{Details, References, compare, detailed, distinct, simulate};
+use super::simulate::{Details, Error, References, Run, distinct};
 use super::*;
 
 const BELADY: [u64; 12] = [1, 2, 3, 4, 1, 2, 5, 1, 2, 3, 4, 5];
@@ -11,8 +11,27 @@ fn references(pages: &[u64]) -> References<'_> {
     References { pages, page_bits: 0, writes: None }
 }
 
+fn from_empty<'a>(references: &References<'a>, options: &'a Options) -> Run<'a> {
+    Run { references: *references, options, initial: &[] }
+}
+
+fn simulate(
+    references: &References<'_>,
+    kind: Kind,
+    frames: u64,
+    options: &Options,
+) -> Result<Counts, Error> {
+    from_empty(references, options).simulate(kind, frames, &mut || true, None)
+}
+
+fn detailed(references: &References<'_>, kind: Kind, frames: u64, options: &Options) -> (Counts, Details) {
+    let mut details = Details::default();
+    let counts = from_empty(references, options).simulate(kind, frames, &mut || true, Some(&mut details));
+    (counts.unwrap(), details)
+}
+
 fn faults(pages: &[u64], kind: Kind, frames: u64) -> u64 {
-    let counts = simulate(&references(pages), kind, frames, &Options::default(), &mut || true).unwrap();
+    let counts = simulate(&references(pages), kind, frames, &Options::default()).unwrap();
     assert_eq!(counts.hits + counts.faults, pages.len() as u64);
     counts.faults
 }
@@ -27,16 +46,8 @@ fn beladys_string() {
 
 #[test]
 fn figure_2_42_swaps_page_0_out_for_page_1() {
-    let mut details = Details::default();
-    let counts = detailed(
-        &references(&[0, 2, 1]),
-        Kind::Lru,
-        2,
-        &Options::default(),
-        &mut || true,
-        Some(&mut details),
-    );
-    assert_eq!(counts, Ok(Counts { hits: 0, faults: 3, evictions: 1, write_backs: 0 }));
+    let (counts, details) = detailed(&references(&[0, 2, 1]), Kind::Lru, 2, &Options::default());
+    assert_eq!(counts, Counts { hits: 0, faults: 3, evictions: 1, write_backs: 0 });
     assert_eq!((details.outcomes, details.victims), (vec![1, 1, 2], vec![0, 0, 0]));
 }
 
@@ -88,9 +99,8 @@ fn every_access_matches_the_reference() {
             let mut slow = Slow::new(kind, frames as usize, options);
             slow.future = far.clone();
             let expected: Vec<_> = far.iter().map(|page| slow.access(*page, false)).collect();
-            let mut details = Details::default();
             let run = &references(&far);
-            let counts = detailed(run, kind, frames, &options, &mut || true, Some(&mut details)).unwrap();
+            let (counts, details) = detailed(run, kind, frames, &options);
             for (at, expected) in expected.iter().enumerate() {
                 let found = match (details.outcomes[at], details.victims[at]) {
                     (0, _) => Access::Hit,
@@ -102,14 +112,14 @@ fn every_access_matches_the_reference() {
                     || kind == Kind::Opt && both_victims_unused(found, *expected, &far[at..]);
                 assert!(same, "{} seed {seed}, reference {at}: {found:?}, not {expected:?}", kind.name());
             }
-            assert_eq!(simulate(run, kind, frames, &options, &mut || true), Ok(counts), "{}", kind.name());
+            assert_eq!(simulate(run, kind, frames, &options), Ok(counts), "{}", kind.name());
             // Small page numbers exercise the array index.
-            let (near, mut found) = (references(&string), Details::default());
-            let same = detailed(&near, kind, frames, &options, &mut || true, Some(&mut found)).unwrap();
+            let near = references(&string);
+            let (same, found) = detailed(&near, kind, frames, &options);
             assert_eq!((same, &found.outcomes), (counts, &details.outcomes), "{} seed {seed}", kind.name());
             let far = found.victims.iter().map(|page| page.wrapping_mul(0x9e37_79b9_7f4a_7c15));
             assert!(far.eq(details.victims.iter().copied()), "{} seed {seed}", kind.name());
-            assert_eq!(simulate(&near, kind, frames, &options, &mut || true), Ok(counts), "{}", kind.name());
+            assert_eq!(simulate(&near, kind, frames, &options), Ok(counts), "{}", kind.name());
             let total = expected.iter().filter(|it| **it != Access::Hit).count() as u64;
             assert_eq!(counts.faults, total, "{} seed {seed}", kind.name());
         }
@@ -129,9 +139,8 @@ fn policies_with_dirty_bits_match_the_reference() {
         let options = random_options(&mut rng);
         for kind in [Kind::Clock, Kind::Nru, Kind::EnhancedSecondChance, Kind::Aging] {
             let mut slow = Slow::new(kind, frames as usize, options);
-            let mut details = Details::default();
             let run = References { writes: Some(&writes), ..references(&string) };
-            detailed(&run, kind, frames, &options, &mut || true, Some(&mut details)).unwrap();
+            let (_, details) = detailed(&run, kind, frames, &options);
             for (at, page) in string.iter().enumerate() {
                 let found = match (details.outcomes[at], details.victims[at]) {
                     (0, _) => Access::Hit,
@@ -235,7 +244,7 @@ fn distances_and_runs_agree_on_long_strings() {
         let misses = distances::misses(&distances::histogram(&string, bits, &mut || true).unwrap());
         for frames in [1, 7, 64, 500, 1500, 2500, 40_000] {
             let run = References { pages: &string, page_bits: bits, writes: None };
-            let counts = simulate(&run, Kind::Lru, frames, &Options::default(), &mut || true).unwrap();
+            let counts = simulate(&run, Kind::Lru, frames, &Options::default()).unwrap();
             assert_eq!(counts.faults, misses[(frames as usize).min(misses.len()) - 1]);
         }
         check_dense_and_sparse_agree(&string, bits);
@@ -294,9 +303,8 @@ fn compare_matches_separate_simulations() {
     for writes in [None, Some(&written[..])] {
         let run = References { pages: &string, page_bits: 1, writes };
         for frames in [&frames[..], &frames[1..2]] {
-            let found = compare(&run, &Kind::ALL, frames, &options, &|| true).unwrap();
-            let each =
-                |kind: Kind, frames: u64| simulate(&run, kind, frames, &options, &mut || true).unwrap();
+            let found = from_empty(&run, &options).compare(&Kind::ALL, frames, &|| true).unwrap();
+            let each = |kind: Kind, frames: u64| simulate(&run, kind, frames, &options).unwrap();
             let expected =
                 Kind::ALL.into_iter().flat_map(|kind| frames.iter().map(move |it| each(kind, *it)));
             assert_eq!(found, expected.collect::<Vec<_>>());
@@ -308,11 +316,16 @@ fn compare_matches_separate_simulations() {
 fn long_operations_can_be_cancelled() {
     let (run, options) = (references(&BELADY), Options::default());
     for kind in Kind::ALL {
-        let stopped = Err(simulate::Error::Interrupted);
-        assert_eq!(simulate(&run, kind, 3, &options, &mut || false), stopped, "{}", kind.name());
+        let stopped = Err(Error::Interrupted);
         assert_eq!(
-            compare(&run, &[kind], &[3, 4], &options, &|| false).unwrap_err(),
-            simulate::Error::Interrupted
+            from_empty(&run, &options).simulate(kind, 3, &mut || false, None),
+            stopped,
+            "{}",
+            kind.name()
+        );
+        assert_eq!(
+            from_empty(&run, &options).compare(&[kind], &[3, 4], &|| false).unwrap_err(),
+            Error::Interrupted
         );
         // Cancel at the second check, which for OPT comes after the pass that computes next uses.
         let mut checks_left = 1;
@@ -320,7 +333,10 @@ fn long_operations_can_be_cancelled() {
             checks_left -= 1;
             checks_left >= 0
         };
-        assert_eq!(simulate(&run, kind, 3, &options, &mut keep_going).is_err(), kind == Kind::Opt);
+        assert_eq!(
+            from_empty(&run, &options).simulate(kind, 3, &mut keep_going, None).is_err(),
+            kind == Kind::Opt
+        );
     }
     assert!(distances::histogram(&BELADY, 0, &mut || false).is_err());
     assert!(distinct(&BELADY, 0, &mut || false).is_err());
@@ -334,9 +350,8 @@ fn only_dirty_victims_are_written_back() {
         let writes: Vec<bool> = string.iter().map(|_| rng.below(3) == 0).collect();
         let run = References { pages: &string, page_bits: 0, writes: Some(&writes) };
         for kind in Kind::ALL {
-            let mut details = Details::default();
             let options = Options::default();
-            let counts = detailed(&run, kind, 4, &options, &mut || true, Some(&mut details)).unwrap();
+            let (counts, details) = detailed(&run, kind, 4, &options);
             let mut dirty = std::collections::BTreeSet::new();
             for (at, page) in string.iter().enumerate() {
                 if details.outcomes[at] >= 2 {
@@ -354,16 +369,16 @@ fn only_dirty_victims_are_written_back() {
                 write_backs: codes(3),
             };
             assert_eq!(counts, found);
-            assert_eq!(simulate(&run, kind, 4, &options, &mut || true), Ok(counts));
+            assert_eq!(simulate(&run, kind, 4, &options), Ok(counts));
         }
     }
 }
 
 #[test]
 fn invalid_parameters_are_rejected() {
-    let run = |frames, kind, options| simulate(&references(&BELADY), kind, frames, &options, &mut || true);
-    let named = |result: Result<Counts, simulate::Error>| match result {
-        Err(simulate::Error::Parameter(it)) => it.parameter,
+    let run = |frames, kind, options| simulate(&references(&BELADY), kind, frames, &options);
+    let named = |result: Result<Counts, Error>| match result {
+        Err(Error::Parameter(it)) => it.parameter,
         other => panic!("{other:?}"),
     };
     assert_eq!(named(run(0, Kind::Lru, Options::default())), "frames");
@@ -381,10 +396,8 @@ fn invalid_parameters_are_rejected() {
     let wide = Options { counter_bits: 33, ..Options::default() };
     assert_eq!(named(run(2, Kind::Aging, wide)), "counter_bits");
     assert_eq!(Policy::<Direct>::new(Kind::Opt, 2, &Options::default()).unwrap_err().parameter, "policy");
-    let stopped = simulate(&references(&BELADY), Kind::Lru, 2, &Options::default(), &mut || false);
-    assert_eq!(stopped, Err(simulate::Error::Interrupted));
-    assert_eq!(
-        simulate(&references(&[]), Kind::Arc, 2, &Options::default(), &mut || true),
-        Ok(Counts::default())
-    );
+    let stopped =
+        from_empty(&references(&BELADY), &Options::default()).simulate(Kind::Lru, 2, &mut || false, None);
+    assert_eq!(stopped, Err(Error::Interrupted));
+    assert_eq!(simulate(&references(&[]), Kind::Arc, 2, &Options::default()), Ok(Counts::default()));
 }

@@ -1,7 +1,7 @@
 //! Python bindings that run page replacement policies over numpy arrays.
 use distlab_memory::paging::simulate::{self, Details, Error, References, Run};
 use distlab_memory::paging::{
-    Algorithm, Counts, InitialPage, Kind, LfuVariant, Options, QueueState, distances, queue_states,
+    Counts, InitialPage, Kind, LfuVariant, Options, QueueState, distances, queue_states,
 };
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::ParameterError;
@@ -35,11 +35,11 @@ pub fn paging_simulate<'py>(
 ) -> PyResult<(u64, u64, u64, u64, Option<Columns<'py>>)> {
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
-    let algorithm = algorithm(policy)?;
+    let kind = kind(policy)?;
     let run = Run { references, options: &read_options(options)?, initial: &read_initial(initial) };
     let mut kept = details.then(Details::default);
     let mut work = |keep_going: &(dyn Fn() -> bool + Sync)| {
-        run.simulate(algorithm, frames, &mut || keep_going(), kept.as_mut())
+        run.simulate(kind, frames, &mut || keep_going(), kept.as_mut())
     };
     let counts = match references.pages.len() {
         ..SHORT => py.detach(|| work(&|| true)).map_err(to_py_err)?,
@@ -67,9 +67,9 @@ pub fn paging_compare<'py>(
 ) -> PyResult<[Bound<'py, PyArray1<u64>>; 4]> {
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
-    let algorithms = policies.iter().map(|name| algorithm(name)).collect::<PyResult<Vec<_>>>()?;
+    let kinds = policies.iter().map(|name| kind(name)).collect::<PyResult<Vec<_>>>()?;
     let run = Run { references, options: &read_options(options)?, initial: &read_initial(initial) };
-    let counts = run_interruptibly(py, |keep_going| run.compare(&algorithms, &frames, keep_going))?;
+    let counts = run_interruptibly(py, |keep_going| run.compare(&kinds, &frames, keep_going))?;
     let column = |of: fn(&Counts) -> u64| PyArray1::from_iter(py, counts.iter().map(of));
     Ok([column(|it| it.hits), column(|it| it.faults), column(|it| it.evictions), column(|it| it.write_backs)])
 }
@@ -83,10 +83,7 @@ pub fn paging_lfu_faults(pages: Vec<u64>, frames: u64, keeps_counts: bool, ties_
 /// Returns the queues of a policy after each of a few references.
 #[pyfunction]
 pub fn paging_queues(pages: Vec<u64>, frames: usize, policy: &str) -> PyResult<Vec<QueueState>> {
-    match algorithm(policy)? {
-        Algorithm::Kind(kind) => queue_states(kind, frames, &pages).map_err(from_invalid),
-        _ => Ok(Vec::new()),
-    }
+    queue_states(kind(policy)?, frames, &pages).map_err(from_invalid)
 }
 
 /// Returns the LRU stack distance of each reference, with 0 for the first reference to a page.
@@ -143,10 +140,10 @@ fn check_length(pages: &[u64]) -> PyResult<()> {
     simulate::check_length(pages).map_err(from_invalid)
 }
 
-fn algorithm(name: &str) -> PyResult<Algorithm> {
-    Algorithm::named(name).ok_or_else(|| {
+fn kind(name: &str) -> PyResult<Kind> {
+    Kind::named(name).ok_or_else(|| {
         let names = Kind::ALL.map(Kind::name).join(", ");
-        ParameterError::new_err(("policy", name.to_owned(), format!("one of {names}, lifo")))
+        ParameterError::new_err(("policy", name.to_owned(), format!("one of {names}")))
     })
 }
 
