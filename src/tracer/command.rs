@@ -53,13 +53,9 @@ pub struct TracedCommand {
 }
 
 impl TracedCommand {
-    /// Starts a command, which may use `cpu_limit` of CPU time within one virtual second.
-    pub fn start(launch: &Launch, cpu_limit: Duration) -> Result<Self, Failure> {
-        Self::with_schedule(launch, cpu_limit, Schedule::default())
-    }
-
-    /// Like [`start`](Self::start), with options for the order of threads.
-    pub fn with_schedule(launch: &Launch, cpu_limit: Duration, schedule: Schedule) -> Result<Self, Failure> {
+    /// Starts a command, which may use `cpu_limit` of CPU time within one virtual second. `schedule` has the options
+    /// for the order of threads.
+    pub fn start(launch: &Launch, cpu_limit: Duration, schedule: Schedule) -> Result<Self, Failure> {
         let _pinned = PinnedCaller::new(); // the tracer and the program inherit the core
         let handle = Handle::start(launch, Mode::Command, FileTimes::default(), cpu_limit)?;
         let explorer = handle.root.map(|root| Box::new(Explorer::new(launch.seed, schedule, root)));

@@ -242,13 +242,8 @@ pub enum Order {
 ///
 /// A server sends at most one transfer at a time and receives at most one at a time. `send` and `receive`
 /// hold each server's bandwidth in bytes per second. The schedule is greedy: a transfer starts as soon as
-/// both of its servers are free.
-pub fn schedule(transfers: &[Transfer], order: Order, send: &[f64], receive: &[f64]) -> Vec<(f64, f64)> {
-    schedule_while(transfers, order, send, receive, &|| true)
-}
-
-/// Like [`schedule`], but returns early, with an incomplete result, once `keep_going` returns `false`.
-pub fn schedule_while(
+/// both of its servers are free. Once `keep_going` returns `false`, the result is incomplete.
+pub fn schedule(
     transfers: &[Transfer],
     order: Order,
     send: &[f64],
@@ -407,7 +402,7 @@ mod tests {
             let rates = |rng: &mut Rng| (0..5).map(|_| 1.0 + rng.below(9) as f64).collect::<Vec<_>>();
             let (send, receive) = (rates(&mut rng), rates(&mut rng));
             for order in [Order::Endangered, Order::Largest, Order::Ring] {
-                let times = schedule(&transfers, order, &send, &receive);
+                let times = schedule(&transfers, order, &send, &receive, &|| true);
                 for (i, (a, (start, stop))) in transfers.iter().zip(&times).enumerate() {
                     let rate = send[a.source as usize].min(receive[a.target as usize]);
                     assert!((stop - start - a.bytes as f64 / rate).abs() < 1e-9);

@@ -26,7 +26,7 @@ pub(crate) struct Log {
 
 /// Parses a log. With `infers_final_read`, the last read of a log that marks no final reads counts as final.
 pub(crate) fn read(workload: Workload, text: &str, infers_final_read: bool) -> Result<Log, ParseError> {
-    let (mut pairs, doubts) = pairs::read_with_warnings(text)?;
+    let (mut pairs, doubts) = pairs::read(text)?;
     if workload == Workload::Kafka {
         pairs.retain(|pair| !matches!(function(pair), Some("crash" | "debug-topic-partitions")));
     }

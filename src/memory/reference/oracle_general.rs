@@ -85,15 +85,8 @@ impl Format for OracleGeneral {
 }
 
 /// Returns, for each request, the 1-based number of the next request for the same object, or [`NEVER`].
-pub fn next_requests(objects: &[u64]) -> Result<Vec<i64>, Invalid> {
-    next_requests_while(objects, &mut || true)
-}
-
-/// Like [`next_requests`], but returns early, with an empty result, once `keep_going` returns `false`.
-pub fn next_requests_while(
-    objects: &[u64],
-    keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Vec<i64>, Invalid> {
+/// Once `keep_going` returns `false`, the result is empty.
+pub fn next_requests(objects: &[u64], keep_going: &mut dyn FnMut() -> bool) -> Result<Vec<i64>, Invalid> {
     if objects.len() >= u32::MAX as usize {
         return Err(Invalid::new("objects", format!("{} requests", objects.len()), "fewer than 4294967295"));
     }
@@ -133,7 +126,7 @@ mod tests {
     #[test]
     fn round_trips_plain_and_compressed() {
         let objects: Vec<u64> = (0..100_000).map(|it| it * it % 999 + (1 << 63)).collect();
-        let next = next_requests(&objects).unwrap();
+        let next = next_requests(&objects, &mut || true).unwrap();
         let times = (0..100_000).map(|at| at / 10).collect();
         let bytes =
             write(&Requests { times, objects: objects.clone(), sizes: vec![7; 100_000], next: next.clone() });
@@ -147,8 +140,8 @@ mod tests {
 
     #[test]
     fn next_requests_match_a_worked_example() {
-        assert_eq!(next_requests(&[5, 6, 5, 5, 7]).unwrap(), [3, NEVER, 4, NEVER, NEVER]);
-        assert!(next_requests(&[]).unwrap().is_empty());
+        assert_eq!(next_requests(&[5, 6, 5, 5, 7], &mut || true).unwrap(), [3, NEVER, 4, NEVER, NEVER]);
+        assert!(next_requests(&[], &mut || true).unwrap().is_empty());
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl PyTracedCommand {
         schedule.slows_work = slows_work;
         schedule.only = only.map(|ids| ids.into_iter().collect());
         let started =
-            py.detach(|| TracedCommand::with_schedule(&launch, Duration::from_nanos(cpu_limit_ns), schedule));
+            py.detach(|| TracedCommand::start(&launch, Duration::from_nanos(cpu_limit_ns), schedule));
         Ok(Self {
             command: Some(started.map_err(from_failure)?),
             work: (0, 0),

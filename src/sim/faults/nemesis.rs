@@ -269,25 +269,14 @@ impl Nemesis {
     /// # Errors
     /// Returns an error that names the first invalid parameter.
     pub fn plan(&self, seed: u64, nodes: &[NodeId]) -> Result<Vec<(Time, Fault)>, Invalid> {
-        self.plan_in_groups(seed, nodes, &[], &[])
+        Ok(self.draw(seed, nodes, &[], &[])?.plan)
     }
 
-    /// Like [`plan`](Self::plan), for nodes with different fault models.
+    /// Like [`plan`](Self::plan), for nodes with different fault models. Also returns the episodes that the plan
+    /// leaves out.
     ///
     /// `targets` has the nodes that each hazard may hit. A storm on only some nodes hits the messages that they send.
     /// Each of `budgets` is a group of nodes and the most of them that are down at once; groups may overlap.
-    #[doc(hidden)]
-    pub fn plan_in_groups(
-        &self,
-        seed: u64,
-        nodes: &[NodeId],
-        targets: &[Vec<NodeId>],
-        budgets: &[(Vec<NodeId>, usize)],
-    ) -> Result<Vec<(Time, Fault)>, Invalid> {
-        Ok(self.draw(seed, nodes, targets, budgets)?.plan)
-    }
-
-    /// Like [`plan_in_groups`](Self::plan_in_groups), but also returns the episodes that the plan leaves out.
     #[doc(hidden)]
     pub fn draw(
         &self,

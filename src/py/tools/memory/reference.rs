@@ -446,7 +446,7 @@ pub fn requests_next<'py>(
 ) -> PyResult<Bound<'py, PyArray1<i64>>> {
     let objects = objects.as_slice()?;
     let next = run_interruptible(py, |cancelled| {
-        oracle_general::next_requests_while(objects, &mut || !cancelled.is_requested())
+        oracle_general::next_requests(objects, &mut || !cancelled.is_requested())
     })?;
     let next = next.map_err(from_invalid)?;
     Ok(PyArray1::from_vec(py, next))

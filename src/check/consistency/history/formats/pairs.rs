@@ -31,13 +31,9 @@ pub struct Pair<'a> {
     pub times_ns: (i64, i64),
 }
 
-/// Returns the operations of a log in the order of their invocations.
-pub fn read(text: &str) -> Result<Vec<Pair<'_>>, ParseError> {
-    read_with_warnings(text).map(|(pairs, _)| pairs)
-}
-
-/// Like [`read`], but also returns a warning for skipped lines, and for events that lack the time that others have.
-pub fn read_with_warnings(text: &str) -> Result<(Vec<Pair<'_>>, Vec<Fault>), ParseError> {
+/// Returns the operations of a log in the order of their invocations. Also returns a warning for skipped lines, and
+/// for events that lack the time that others have.
+pub fn read(text: &str) -> Result<(Vec<Pair<'_>>, Vec<Fault>), ParseError> {
     let mut untimed = Tally::default();
     let (mut pairing, mut clock) = (Pairing::default(), Clock::default());
     let (mut pairs, mut times, mut position) = (Vec::<Pair<'_>>::new(), vec![], 0);

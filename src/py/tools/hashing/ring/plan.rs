@@ -1,5 +1,5 @@
 //! Python bindings for rebalancing plans.
-use distlab_hashing::ring::plan::{Content, Moves, Options, Order, Transfer, moves, schedule_while};
+use distlab_hashing::ring::plan::{Content, Moves, Options, Order, Transfer, moves, schedule};
 use distlab_py_convert::interrupt::run_interruptible;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
@@ -85,7 +85,7 @@ pub fn transfer_times<'py>(
         _ => Order::Endangered,
     };
     let times = run_interruptible(py, |cancelled| {
-        schedule_while(&all, order, &send, &receive, &|| !cancelled.is_requested())
+        schedule(&all, order, &send, &receive, &|| !cancelled.is_requested())
     })?;
     Ok((
         PyArray1::from_iter(py, times.iter().map(|it| it.0)),
