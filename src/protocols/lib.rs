@@ -28,6 +28,7 @@ pub use load_balancer::{
 
 pub mod detector;
 pub mod gossip;
+pub mod migrations;
 pub mod replicas;
 pub mod snapshot;
 pub mod sockets;

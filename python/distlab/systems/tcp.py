@@ -379,7 +379,7 @@ class Tcp(Cluster):
         }
         if config["most"] < config["least"]:
             raise ParameterError("max_rto", max_rto, f"at least min_rto ({min_rto})")
-        initial: dict[str, Any] = {
+        config |= {
             **_window_options(config, ssthresh, receive_window),
             "estimate": given_estimate(srtt=srtt, rttvar=rttvar),
             "granularity": units.positive(granularity, "granularity"),
@@ -389,7 +389,7 @@ class Tcp(Cluster):
         options.setdefault("trace", self._traits.default_trace)
         first = _initial_sequence_numbers(isn)
         hosts = {
-            name: {"tcp": {"host": {"config": {**config, "isn": first[name]}, "options": initial}}} for name in steps
+            name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps
         }
         super().__init__(hosts, **options)
         for name, program in steps.items():
@@ -397,7 +397,7 @@ class Tcp(Cluster):
                 self.call(name, {"tcp": step})
         self._journal.calls.clear()  # the programs belong to the constructor, not to the journal
         self._has_default_programs, self._settings = a is None, config
-        _fit_tolerance(self, config, initial["estimate"])
+        _fit_tolerance(self, config)
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Append a second connection to the default programs, which end before most faults begin."""
@@ -566,7 +566,7 @@ class Tcp(Cluster):
         return super().explore(None if depth is None else units.count(depth, "depth"), **options)
 
 
-def _fit_tolerance(tcp: Tcp, config: Mapping[str, Any], estimate: tuple[int, int] | None) -> None:
+def _fit_tolerance(tcp: Tcp, config: Mapping[str, Any]) -> None:
     """Narrow the fault model to the subset under which both programs finish with this configuration."""
     if config["congestion"] == "none":
         allow_recovery(tcp, 2 * config["window"] * config["most"])  # a timeout for each lost segment
@@ -574,6 +574,7 @@ def _fit_tolerance(tcp: Tcp, config: Mapping[str, Any], estimate: tuple[int, int
     def persists(first: int, retransmissions: int) -> bool:
         return bool(sum(min(first << it, config["most"]) for it in range(retransmissions + 1)) >= _OUTLASTS)
 
+    estimate = config["estimate"]
     first_ns = units.SECOND if estimate is None else max(estimate[0] + 4 * estimate[1], config["least"])
     if not persists(min(first_ns, units.SECOND), config["tries"]) or not persists(config["least"], config["repeats"]):
         narrow(tcp, hazards=("duplicates",))  # a host that gives up does not notify its peer

@@ -357,7 +357,7 @@ impl Node {
                 return;
             }
             (_, Kind::Again) => self.caller.spend_budget(&self.config, from),
-            (Answer::Failed(error) | Answer::Unknown(error), _) if self.options.retries_on(error) => {
+            (Answer::Failed(error) | Answer::Unknown(error), _) if self.config.retries_on(error) => {
                 self.caller.spend_budget(&self.config, from);
                 if self.retry_after_error(cx, head.first, answer.outcome()) {
                     return;

@@ -74,7 +74,7 @@ pub struct Retry {
     /// The largest fraction by which a backoff is randomly shortened or lengthened.
     pub jitter: u32,
     /// The delay after which a hedged request is sent if no reply has arrived; `None` disables hedging. See
-    /// also [`Options::more_hedges`].
+    /// also [`Config::more_hedges`].
     pub hedge: Option<Time>,
     /// The retry budget, which prevents retry storms; `None` for no throttling.
     pub budget: Option<Budget>,
@@ -140,6 +140,11 @@ pub struct Config {
     pub semantics: Semantics,
     /// The retry policy.
     pub retry: Retry,
+    /// The number of hedged requests that may follow the first hedged request, each after [`Retry::hedge`].
+    pub more_hedges: u32,
+    /// The errors of methods after which a call is retried, like gRPC's retryable status codes. An entry
+    /// matches a whole error message, or one of its `": "`-separated parts.
+    pub retry_on: Vec<Arc<str>>,
     /// The encoding of messages.
     pub codec: Codec,
     /// The transport.
@@ -150,6 +155,9 @@ pub struct Config {
     pub server: NodeId,
     /// The execution time of each method, by name. The entry `""` is the default.
     pub compute: SortedMap<Arc<str>, Span>,
+    /// The distribution of the execution time of each method that is not in `compute`, by name. The entry `""` is the
+    /// default. Only servers need it.
+    pub random_compute: SortedMap<Arc<str>, RandomDuration>,
     /// The time in nanoseconds that a message spends in the stack (stub, codec and transport), on each side
     /// and in each direction.
     pub cost: Time,
@@ -172,37 +180,20 @@ impl Config {
         found.copied().unwrap_or(Span::exactly(0))
     }
 
-    pub(super) fn breaks(&self, rule: Mutant) -> bool {
-        self.mutant == Some(rule)
+    /// Returns the distribution of the execution time of `method`, or `None` if its [range](Self::time_of) applies
+    /// instead.
+    pub(super) fn random_time_of(&self, method: &str) -> Option<&RandomDuration> {
+        let default = || self.random_compute.get("").filter(|_| !self.compute.contains_key(method));
+        self.random_compute.get(method).or_else(default)
     }
-}
 
-/// Further settings of one node; see [`Node::with_options`](super::Node::with_options).
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Options {
-    /// The number of hedged requests that may follow the first hedged request, each after [`Retry::hedge`].
-    pub more_hedges: u32,
-    /// The errors of methods after which a call is retried, like gRPC's retryable status codes. An entry
-    /// matches a whole error message, or one of its `": "`-separated parts.
-    pub retry_on: Vec<Arc<str>>,
-    /// The distribution of the execution time of each method that is not in [`Config::compute`], by name. The entry
-    /// `""` is the default.
-    pub compute: SortedMap<Arc<str>, RandomDuration>,
-}
-
-impl Options {
     /// Returns `true` if a call is retried after this error of its method.
     pub(super) fn retries_on(&self, error: &str) -> bool {
         self.retry_on.iter().any(|it| format!(": {error}: ").contains(&format!(": {it}: ")))
     }
 
-    /// Returns the distribution of the execution time of `method`, or `None` if the range in `config` applies
-    /// instead.
-    pub(super) fn time_of(&self, config: &Config, method: &str) -> Option<&RandomDuration> {
-        let default = || self.compute.get("").filter(|_| !config.compute.contains_key(method));
-        self.compute.get(method).or_else(default)
+    pub(super) fn breaks(&self, rule: Mutant) -> bool {
+        self.mutant == Some(rule)
     }
 }
 

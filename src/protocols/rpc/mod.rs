@@ -69,7 +69,7 @@ use std::sync::{Arc, OnceLock};
 
 pub use caller::Caller;
 use caller::{CallSpec, Originator};
-pub use config::{Budget, Codec, Config, Mutant, Options, Retry, Semantics, Transport};
+pub use config::{Budget, Codec, Config, Mutant, Retry, Semantics, Transport};
 pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
@@ -91,7 +91,7 @@ const METHOD: &str = "method";
 
 /// An RPC node. With a service it is a server, and otherwise a client. A server may also call other servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "crate::migrations::rpc::SavedNode")]
 pub struct Node {
     /// The configuration, which all nodes share.
     pub config: Arc<Config>,
@@ -99,12 +99,10 @@ pub struct Node {
     pub service: Option<Service>,
     /// The client side: its outgoing calls.
     pub caller: Caller,
-    /// The per-node settings: repeated hedging, retryable errors and random execution times.
-    options: Arc<Options>,
     /// The server side: the requests that it is executing.
-    desk: ServerState,
+    pub(crate) desk: ServerState,
     /// Its TCP connections.
-    host: tcp::Host,
+    pub(crate) host: tcp::Host,
     /// Decodes the requests that it serves.
     #[serde(skip)]
     decoder: Ghost<codec::Decoder>,

@@ -95,7 +95,7 @@ impl Node {
     fn count_hedge(&mut self, cx: &mut Cx<'_, Self>, first: u64) {
         let Some(open) = self.caller.open.get_mut(&first) else { return };
         open.hedges += 1;
-        if let Some(delay) = self.config.retry.hedge.filter(|_| open.hedges <= self.options.more_hedges) {
+        if let Some(delay) = self.config.retry.hedge.filter(|_| open.hedges <= self.config.more_hedges) {
             cx.arm(Timer::Hedge(first), Span::exactly(delay));
         }
     }
@@ -132,7 +132,7 @@ impl Node {
             let left = Time::try_from(until.saturating_sub(cx.now())).unwrap_or(0);
             cx.arm(Timer::Deadline(first), Span::exactly(left));
         }
-        let hedges = config.retry.hedge.is_some() && open.hedges <= self.options.more_hedges;
+        let hedges = config.retry.hedge.is_some() && open.hedges <= self.config.more_hedges;
         self.caller.open.insert(first, open);
         cx.park((CALL, first));
         if hedges {

@@ -154,7 +154,7 @@ impl Node {
             }
         };
         let until = head.left.map(|left| cx.now().saturating_add_unsigned(left));
-        let random = self.options.time_of(&self.config, &method);
+        let random = self.config.random_time_of(&method);
         let span = random.map_or_else(|| self.config.time_of(&method), |it| cx.draw(it));
         let (head, told, asks, keeps, touched) = (head.packed(), Vec::new(), None, false, false);
         let work = Work { key, head, via, method, params, until, told, asks, keeps, touched };

@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use super::addresses::{PortUse, overlaps};
 use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback};
-use super::socket::{Datagrams, Errno, Handle, Settings, Socket, State, Status, Transport, Tuning};
+use super::socket::{Datagrams, Errno, Handle, Settings, Socket, State, Status, Transport};
 use super::stack::{DATAGRAM_OVERHEAD, MARK, Stack};
 use super::stream::Stream;
 use crate::tcp;
@@ -126,8 +126,7 @@ impl Stack {
         let is_local = self.is_local(Transport::Tcp, route.destination);
         self.connections.insert(route, handle);
         let socket = self.socket(handle)?;
-        socket.state =
-            State::Stream(Box::new(Stream::open(time, isn, socket.settings, socket.tuning, is_local, None)));
+        socket.state = State::Stream(Box::new(Stream::open(time, isn, socket.settings, is_local, None)));
         (socket.local, socket.peer) = (route.source, Some(route.destination));
         self.call_stream(handle, |_| ());
         Err(Errno::InProgress)
@@ -281,11 +280,6 @@ impl Stack {
         let settings = socket.settings;
         self.call_stream(handle, |stream| stream.configure(settings));
         Ok(())
-    }
-
-    /// Changes the options for the future connections of a socket.
-    pub fn tune(&mut self, handle: Handle, tuning: Tuning) -> Result<(), Errno> {
-        self.socket(handle).map(|socket| socket.tuning = tuning)
     }
 
     /// Returns the state and the queues of a TCP socket.

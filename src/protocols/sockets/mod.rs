@@ -25,5 +25,5 @@ mod tests;
 
 pub use addresses::Addresses;
 pub use packet::{Address, MAX_HOSTS, Packet, Route, address_of};
-pub use socket::{Errno, Handle, Settings, Status, Transport, Tuning, events};
+pub use socket::{Errno, Handle, Settings, Status, Transport, events};
 pub use stack::Stack;

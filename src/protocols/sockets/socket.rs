@@ -84,13 +84,8 @@ pub struct Settings {
     pub keep_alive: Option<KeepAlive>,
     /// `TCP_USER_TIMEOUT`: the time without an acknowledgment after which the connection breaks.
     pub user_timeout: Option<Time>,
-}
-
-/// The options of a TCP socket that apply to its future connections.
-#[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-pub struct Tuning {
-    /// `SO_RCVBUF`, in bytes. The window holds at least two segments, since it stands for the peer's send buffer too.
+    /// `SO_RCVBUF` of future connections, in bytes. The window holds at least two segments, since it stands for the
+    /// peer's send buffer too.
     pub receive_buffer: Option<u32>,
     /// `TCP_DEFER_ACCEPT`: the time for which a connection without data is hidden from `accept`.
     pub defer_accept: Option<Time>,
@@ -153,7 +148,6 @@ pub(super) struct Socket {
     /// The address in the table of ports. It stays the wildcard when `connect` selects the local address.
     pub bound: Option<Address>,
     pub settings: Settings,
-    pub tuning: Tuning,
     /// The socket that will accept this one, until the handshake completes.
     pub listener: Option<Handle>,
     /// Whether the program has closed the socket. Its connection may still have work to do.
@@ -166,18 +160,8 @@ impl Socket {
             Transport::Tcp => State::Idle,
             Transport::Udp => State::Datagrams(Datagrams::default()),
         };
-        let (local, settings, tuning) = Default::default();
-        Self {
-            state,
-            local,
-            peer: None,
-            error: None,
-            bound: None,
-            settings,
-            tuning,
-            listener: None,
-            closed: false,
-        }
+        let (local, settings) = Default::default();
+        Self { state, local, peer: None, error: None, bound: None, settings, listener: None, closed: false }
     }
 
     pub fn transport(&self) -> Transport {

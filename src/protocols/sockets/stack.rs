@@ -326,16 +326,15 @@ impl Stack {
             }
         }
         let Some(listener) = self.receiver(Transport::Tcp, route) else { return false };
-        let Socket { state: State::Listening { backlog, queue }, settings, tuning, .. } =
-            &self.sockets[&listener]
+        let Socket { state: State::Listening { backlog, queue }, settings, .. } = &self.sockets[&listener]
         else {
             return false;
         };
         if kind != Kind::Syn || queue.len() > *backlog {
             return kind == Kind::Syn; // a full queue drops the SYN, and the peer retransmits it
         }
-        let (settings, tuning, is_local) = (*settings, *tuning, self.is_local(Transport::Tcp, route.source));
-        let stream = Stream::open(time, self.next_isn(), settings, tuning, is_local, Some(segment));
+        let (settings, is_local) = (*settings, self.is_local(Transport::Tcp, route.source));
+        let stream = Stream::open(time, self.next_isn(), settings, is_local, Some(segment));
         let socket = Socket {
             state: State::Stream(Box::new(stream)),
             local: route.destination,

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use distlab_sim::{Backend, Choice, Cx, Effect, NodeId, Reading, Time};
 
-use super::socket::{Errno, Settings, Status, Tuning, events};
+use super::socket::{Errno, Settings, Status, events};
 use crate::tcp::{
-    self, Config, Congestion, Connection, Endpoint, Failure, KeepAlive, Kind, Options, Payload, Segment,
-    State, Timer, Written,
+    self, Config, Congestion, Connection, Endpoint, Failure, KeepAlive, Kind, Payload, Segment, State, Timer,
+    Written,
 };
 
 const MILLISECOND: Time = 1_000_000;
@@ -97,25 +97,18 @@ pub(super) struct Stream {
 
 impl Stream {
     /// Creates a stream. It answers `syn` if there is one, and otherwise sends its own SYN.
-    pub fn open(
-        now: Time,
-        isn: u32,
-        settings: Settings,
-        tuning: Tuning,
-        is_local: bool,
-        syn: Option<&Segment>,
-    ) -> Self {
+    pub fn open(now: Time, isn: u32, settings: Settings, is_local: bool, syn: Option<&Segment>) -> Self {
+        let window = settings.receive_buffer.map_or(RECEIVE_BUFFER, |bytes| bytes.max(2 * SEGMENT_SIZE));
         let config = Config {
             mss: SEGMENT_SIZE,
             congestion: Congestion::NewReno,
             least: 200 * MILLISECOND,
             keep_alive: keep_alive(settings),
+            receive_window: Some(window),
             ..Config::default()
         };
-        let window = tuning.receive_buffer.map_or(RECEIVE_BUFFER, |bytes| bytes.max(2 * SEGMENT_SIZE));
-        let options = Options { receive_window: Some(window), ..Options::default() };
         let mut stream = Self {
-            connection: Connection::new(&config, &options, isn, syn.is_some()),
+            connection: Connection::new(&config, isn, syn.is_some()),
             config,
             effects: Effects { now, ..Effects::default() },
             delayed_ack: None,
@@ -128,7 +121,7 @@ impl Stream {
             scheduled: None,
         };
         stream.effects.deadlines.deferred_accept =
-            syn.and(tuning.defer_accept).map(|delay| now.saturating_add(delay));
+            syn.and(settings.defer_accept).map(|delay| now.saturating_add(delay));
         stream.run(|connection, cx, at| match syn {
             Some(syn) => connection.accept(cx, at, syn),
             None => connection.open(cx, at),

@@ -33,6 +33,15 @@ pub struct Config {
     pub keep_alive: Option<KeepAlive>,
     /// The duration of TIME-WAIT.
     pub linger: Time,
+    /// The initial slow start threshold, in bytes. By default it is unlimited.
+    pub ssthresh: Option<u32>,
+    /// The size of the receive buffer, in bytes. By default it equals the fixed window, or 1 GiB with
+    /// congestion control.
+    pub receive_window: Option<u32>,
+    /// The initial smoothed round-trip time and its variation, in nanoseconds.
+    pub estimate: Option<(Time, Time)>,
+    /// The clock granularity G of RFC 6298, in nanoseconds. By default it is one microsecond.
+    pub granularity: Option<Time>,
     /// A deliberate bug, used to test the invariant monitor.
     pub mutant: Option<Mutant>,
 }
@@ -51,6 +60,10 @@ impl Default for Config {
             repeats: 15,
             keep_alive: None,
             linger: 60 * SECOND,
+            ssthresh: None,
+            receive_window: None,
+            estimate: None,
+            granularity: None,
             mutant: None,
         }
     }
@@ -91,22 +104,6 @@ impl Config {
     pub(super) fn breaks(&self, rule: Mutant) -> bool {
         self.mutant == Some(rule)
     }
-}
-
-/// The initial values of a host's connections, where they differ from the defaults.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Options {
-    /// The initial slow start threshold, in bytes. By default it is unlimited.
-    pub ssthresh: Option<u32>,
-    /// The size of the receive buffer, in bytes. By default it equals the fixed window, or 1 GiB with
-    /// congestion control.
-    pub receive_window: Option<u32>,
-    /// The initial smoothed round-trip time and its variation, in nanoseconds.
-    pub estimate: Option<(Time, Time)>,
-    /// The clock granularity G of RFC 6298, in nanoseconds. By default it is one microsecond.
-    pub granularity: Option<Time>,
 }
 
 /// The congestion control algorithm.

@@ -51,7 +51,8 @@ pub(super) struct Control {
 impl Control {
     /// Returns the state of a new connection.
     pub fn new(config: &Config) -> Self {
-        Self { window: config.first_window(), threshold: NO_THRESHOLD, ..Self::default() }
+        let threshold = config.ssthresh.map_or(NO_THRESHOLD, |bytes| config.sequence_space(bytes));
+        Self { window: config.first_window(), threshold, ..Self::default() }
     }
 
     /// Returns the values whose changes are traced: the window, the threshold, and whether fast recovery is

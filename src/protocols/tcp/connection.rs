@@ -23,7 +23,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Reading, Span};
 
 use super::Node;
-use super::config::{Config, Counts, Options};
+use super::config::{Config, Counts};
 use super::incoming::{Arrived, Incoming};
 use super::message::{Socket, Timer};
 use super::outgoing::{Outgoing, Sent, SentKind, TimeoutAction};
@@ -115,10 +115,9 @@ pub(crate) struct Endpoint<'a> {
 
 impl Connection {
     /// Returns a connection for an active open, or for a passive open if `accepted`.
-    pub(crate) fn new(config: &Config, options: &Options, isn: u32, accepted: bool) -> Self {
+    pub(crate) fn new(config: &Config, isn: u32, accepted: bool) -> Self {
         let state = if accepted { State::SynReceived } else { State::SynSent };
-        let (mut out, inc) = (Outgoing::new(config, isn), Incoming::configured(config, options));
-        out.configure(config, options);
+        let (out, inc) = (Outgoing::new(config, isn), Incoming::new(config));
         Self {
             state,
             broken: None,

@@ -6,7 +6,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap};
 
 use super::Node;
-use super::config::{Config, Options};
+use super::config::Config;
 use super::connection::{Connection, Endpoint, Failure, State, transmit};
 use super::message::{Socket, Timer};
 use super::segment::{Kind, Msg, Payload, Segment};
@@ -14,21 +14,19 @@ use super::segment::{Kind, Msg, Payload, Segment};
 /// The distance between the initial sequence numbers of consecutive connections.
 const ISN_SPACING: u32 = 64_000;
 
-/// The connections of a host. Everything except `config` and `options` is volatile.
+/// The connections of a host. Everything except `config` is volatile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(from = "crate::migrations::tcp::SavedHost")]
 pub struct Host {
     /// The configuration.
     pub config: Arc<Config>,
     /// Whether incoming connections are accepted.
-    listens: ListenMode,
-    connections: SortedMap<Socket, Connection>,
+    pub(crate) listens: ListenMode,
+    pub(crate) connections: SortedMap<Socket, Connection>,
     /// Number of connections since the host started.
-    count: u32,
+    pub(crate) count: u32,
     /// The most recently accepted connection.
-    accepted: Option<Socket>,
-    /// The initial values of new connections.
-    pub options: Arc<Options>,
+    pub(crate) accepted: Option<Socket>,
 }
 
 /// The listening mode of a host.
@@ -86,7 +84,7 @@ impl Host {
     /// Opens a connection, replacing any earlier one with the same socket.
     pub fn connect(&mut self, cx: &mut Cx<'_, Node>, socket: Socket) {
         let isn = self.next_isn(cx);
-        let connection = Connection::new(&self.config, &self.options, isn, false);
+        let connection = Connection::new(&self.config, isn, false);
         self.connections.insert(socket, connection);
         self.with(socket, |connection, at| connection.open(cx, at));
     }
@@ -146,7 +144,7 @@ impl Host {
             self.with(socket, |connection, at| connection.on_segment(cx, at, kind, segment));
         } else if kind == Kind::Syn && self.listens != ListenMode::No {
             let isn = self.next_isn(cx);
-            self.connections.insert(socket, Connection::new(&self.config, &self.options, isn, true));
+            self.connections.insert(socket, Connection::new(&self.config, isn, true));
             self.accepted = Some(socket);
             if self.listens == ListenMode::Once {
                 self.listens = ListenMode::No;

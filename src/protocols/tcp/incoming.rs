@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::SortedMap;
 
-use super::config::{Config, MAX_WINDOW, Mutant, Options};
+use super::config::{Config, MAX_WINDOW, Mutant};
 use super::segment::{Numbers, Payload};
 
 /// A received segment that occupies sequence space.
@@ -55,9 +55,9 @@ impl Incoming {
         Self { numbers: Numbers(isn), next: 1, ..Self::default() }
     }
 
-    /// Returns a receive side with the options of the host, before the peer's SYN has arrived.
-    pub(super) fn configured(config: &Config, options: &Options) -> Self {
-        let buffer = options.receive_window.map(|it| config.sequence_space(it).min(MAX_WINDOW));
+    /// Returns a receive side before the peer's SYN has arrived.
+    pub(super) fn new(config: &Config) -> Self {
+        let buffer = config.receive_window.map(|it| config.sequence_space(it).min(MAX_WINDOW));
         Self { buffer, ..Self::default() }
     }
 

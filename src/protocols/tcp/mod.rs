@@ -63,7 +63,7 @@ mod tests;
 
 use std::sync::Arc;
 
-pub use config::{Config, Congestion, Counts, KeepAlive, Mutant, Options};
+pub use config::{Config, Congestion, Counts, KeepAlive, Mutant};
 pub(crate) use connection::Endpoint;
 pub use connection::{Connection, Failure, State};
 use distlab_data::{Deserialize, Serialize};

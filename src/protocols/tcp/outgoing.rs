@@ -5,7 +5,7 @@ use distlab_components::clocks::RoundTrips;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, Time};
 
-use super::config::{Config, Mutant, Options, SECOND};
+use super::config::{Config, Mutant, SECOND};
 use super::congestion::{Control, Flight};
 use super::segment::{Numbers, Payload};
 
@@ -109,7 +109,9 @@ impl Outgoing {
             written: 0,
             closed: false,
             ended: false,
-            trips: RoundTrips::default(),
+            trips: config.estimate.map_or_else(RoundTrips::default, |(smoothed, variation)| {
+                RoundTrips::from_estimate(smoothed, variation)
+            }),
             unmeasured: SECOND,
             doublings: 0,
             repeats: 0,
@@ -117,19 +119,8 @@ impl Outgoing {
             control: Control::new(config),
             window_probes: 0,
             last_sent: None,
-            granularity: None,
+            granularity: config.granularity,
         }
-    }
-
-    /// Applies the options of the host to a send side that has sent nothing yet.
-    pub(super) fn configure(&mut self, config: &Config, options: &Options) {
-        if let Some(bytes) = options.ssthresh {
-            self.control.threshold = config.sequence_space(bytes);
-        }
-        if let Some((smoothed, variation)) = options.estimate {
-            self.trips = RoundTrips::from_estimate(smoothed, variation);
-        }
-        self.granularity = options.granularity;
     }
 
     /// Queues data from the program.

@@ -1,7 +1,7 @@
 //! The options of simulated sockets. Those that the stack lacks are only stored, since programs read them back.
 use std::collections::BTreeMap;
 
-use distlab_protocols::sockets::{Handle, Settings, Status, Tuning};
+use distlab_protocols::sockets::{Handle, Settings, Status};
 use distlab_protocols::tcp::{KeepAlive, State};
 use distlab_sim::Span;
 use nix::errno::Errno;
@@ -89,18 +89,13 @@ impl Options {
         self.values.contains_key(&(level, name)).then(|| self.number(level, name)).filter(|&value| value > 0)
     }
 
-    fn tuning(&self) -> Tuning {
-        let mut tuning = Tuning::default();
-        tuning.receive_buffer = self.chosen(SOL_SOCKET, SO_RCVBUF).map(|bytes| bytes as u32);
-        tuning.defer_accept = self.chosen(IPPROTO_TCP, TCP_DEFER_ACCEPT).map(|seconds| seconds * SECOND);
-        tuning
-    }
-
     fn settings(&self) -> Settings {
         let is_set = |name| self.number(SOL_SOCKET, name) != 0;
         let tcp = |name| self.number(IPPROTO_TCP, name);
         let [idle, every] = [TCP_KEEPIDLE, TCP_KEEPINTVL].map(|name| Span::exactly(tcp(name) * SECOND));
         Settings {
+            receive_buffer: self.chosen(SOL_SOCKET, SO_RCVBUF).map(|bytes| bytes as u32),
+            defer_accept: self.chosen(IPPROTO_TCP, TCP_DEFER_ACCEPT).map(|seconds| seconds * SECOND),
             reuse_address: is_set(SO_REUSEADDR),
             reuse_port: is_set(SO_REUSEPORT),
             keep_alive: is_set(SO_KEEPALIVE).then_some(KeepAlive {
@@ -173,8 +168,7 @@ impl Host {
         }
         tracer.record_timeout(call)?;
         options.values.insert(key, bytes);
-        let (changed, tuning) = (options.settings(), options.tuning());
-        self.stack.tune(handle, tuning)?;
+        let changed = options.settings();
         if key == (SOL_SOCKET, SO_RCVLOWAT) {
             self.lower_readiness(tracer, call, handle)?;
             self.raise_readiness(tracer, handle)?;

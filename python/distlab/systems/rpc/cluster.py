@@ -63,6 +63,9 @@ SHAPES: Mapping[type, str] = {bool: "bool", int: "int", float: "float", str: "te
 INSISTING = ("at_least_once", "exactly_once")
 """The semantics that retry until a reply arrives, by their names in the native module."""
 
+_RANDOM_COMPUTE = ("config", "random_compute")
+"""The path to the distributions of execution times in the state of a server. Clients have no copy of them."""
+
 
 class RpcCall(Op):
     """A remote procedure call. It may still be pending.
@@ -307,8 +310,7 @@ class Rpc(Cluster):
         check_advice="RPC promises how often a call runs: use the cluster's executions(), or describe the service "
         "with spec=",
     )
-    _kept = ("_config", "_options", "_costs", "_usual", "_faults_until")
-    _options: dict[str, Any] | None = None  # the options of the clients' nodes; None in older files
+    _kept = ("_config", "_costs", "_usual", "_faults_until")
     _faults_until = 0  # the time of the last planned fault, in nanoseconds
     _usual: list[Any] | None = None  # the default method and arguments of workloads
     tolerance = Tolerance(
@@ -355,11 +357,11 @@ class Rpc(Cluster):
             units.exact_choice(layer, "costs", LAYERS[1:]): units.seconds(nanoseconds(it, f"costs[{layer!r}]"))
             for layer, it in (costs or {}).items()
         }
-        policy, self._options = _retry(retry, timeout, tries, semantics)
+        retrying = _retry(retry, timeout, tries, semantics)
         spans, distributions = _compute(compute, _method_names(services))
         self._config: dict[str, Any] = {
             "semantics": semantics.replace("-", "_"),
-            "retry": policy,
+            **retrying,
             "codec": units.choice(codec, "codec", ("json", "compact")),
             "transport": transport,
             "services": {name: node for node, (name, _) in by_node.items()},
@@ -371,7 +373,7 @@ class Rpc(Cluster):
         }
         self._usual = next((USUAL[it[0]] for it in by_node.values() if it in BUILT_IN.values()), None)
         options.setdefault("trace", self._traits.default_trace)
-        server = {"config": self._config, "options": {**self._options, "compute": distributions}}
+        server = {"config": {**self._config, "random_compute": distributions}}
         servers = {node: {"rpc": {**server, "service": entry}} for node, (_, entry) in by_node.items()}
         with _naming_compute(compute):
             super().__init__({**servers, **dict.fromkeys(names, self._client_node())}, **options)
@@ -383,23 +385,23 @@ class Rpc(Cluster):
         config = self._config
         if node not in self.servers:
             uses = uses._replace(no_writes=self._writes_only_at_start(node))
-        compute = config["compute"] or (self._node_setting(node, ("options",), None) or {}).get("compute")
+        compute = config["compute"] or self._node_setting(node, _RANDOM_COMPUTE, None)
         if config["cost"] or (compute and node in self.servers):
             uses = uses._replace(computation="compute= and costs=")
         if config["transport"] == "tcp":
             return uses
         # A single server that responds at once makes no nested calls either.
-        if node in self.servers and len(config["services"]) <= 1 and not (config["cost"] or config["compute"]):
-            options = self._node_setting(node, ("options",), {"compute": "unknown"})
-            if not (options and options.get("compute")):
-                uses = uses._replace(no_timers="it has timers only with compute= or costs=")
+        is_single_server = node in self.servers and len(config["services"]) <= 1
+        has_times = config["cost"] or config["compute"]
+        if is_single_server and not (has_times or self._node_setting(node, _RANDOM_COMPUTE, "unknown")):
+            uses = uses._replace(no_timers="it has timers only with compute= or costs=")
         return uses._replace(no_clock="it reads its clock only during a call with deadline=")
 
     def _is_client(self, name: str, state: Any) -> bool:
         return "service" not in state["rpc"]
 
     def _client_node(self) -> dict[str, Any]:
-        return {"rpc": {"config": self._config, "options": self._options or {}}}
+        return {"rpc": {"config": self._config}}
 
     @property
     def servers(self) -> list[str]:
@@ -635,8 +637,8 @@ def _service_data(service: Any, parameter: str) -> tuple[str, Any]:
     return kind.__name__, {"custom": {"name": kind.__name__, "kind": name, "state": state}}
 
 
-def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Return the retry policy and its node options as data. Reject a policy that contradicts the semantics."""
+def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> dict[str, Any]:
+    """Return the fields of the configuration for retries. Reject a policy that contradicts the semantics."""
     prefix = "" if retry is None else "retry."
     if retry is None:
         if timeout is not None:
@@ -657,7 +659,7 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[s
         raise ParameterError(f"{prefix}tries", retry.tries, "None, since requests are never retried (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:
         data["tries"] = max(DEFAULT_TRIES, options["more_hedges"] + 2)
-    return data, options
+    return {"retry": data, **options}
 
 
 def _method_names(services: Any) -> list[str]:
@@ -678,7 +680,7 @@ def _naming_compute(compute: Any) -> Iterator[None]:
     try:
         yield
     except ParameterError as error:
-        if ".rpc.options.compute" not in error.parameter:
+        if ".rpc.config.random_compute" not in error.parameter:
             raise
         raise ParameterError("compute", compute, error.allowed, error.problem) from None
 

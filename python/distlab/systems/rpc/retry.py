@@ -121,7 +121,7 @@ class Retry(Setting):
         }
 
     def _options(self) -> dict[str, Any]:
-        """Return the settings that the simulator keeps in a node's options."""
+        """Return the settings that the simulator keeps beside the policy, because only RPC has them."""
         tries, hedges = _requests(self.tries, "retry.tries"), _requests(self.hedges, "retry.hedges")
         if hedges is not None and self.hedge is None:
             raise ParameterError("retry.hedges", self.hedges, "None, unless retry.hedge gives their delay")
