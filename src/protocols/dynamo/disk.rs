@@ -10,8 +10,12 @@ use super::members::Facts;
 use super::ring::RingKey;
 use super::sharded_map::ShardedMap;
 
+/// The sequence number of the last refused write, by client and lane.
+pub type Refusals = SortedMap<(NodeId, u32), u64>;
+
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "crate::migrations::dynamo::SavedDisk")]
 pub struct Disk {
     /// The incarnation number: the number of times that the node has started.
     pub lives: u32,
@@ -20,13 +24,16 @@ pub struct Disk {
     /// The epoch in which the node issues dots (write IDs) for new keys. It is incremented whenever the node
     /// forgets issued dots.
     pub turn: u32,
-    /// The node's membership information. The changes from number 2^31 on encode the writes that it has refused.
+    /// The node's membership information.
     pub facts: Facts,
     /// The node's replicas, by key.
     pub copies: ShardedMap<Record>,
     /// The hints that the node stores for other nodes, by key.
     #[serde(with = "distlab_data::shared")]
     pub hints: Arc<SortedMap<RingKey, Hint>>,
+    /// The writes that the node has refused. A write that has failed must never take effect, not even if a duplicate
+    /// of its request arrives after a restart.
+    pub refused: Refusals,
     /// The empty disk of the embedded gossip protocol, which persists nothing.
     #[serde(skip)]
     pub nothing: (),
@@ -91,6 +98,8 @@ pub enum Write {
     Change(Box<(RingKey, Change)>),
     /// Replaces the version with the given dot in an existing replica.
     Replace(RingKey, Dot, Arc<Version>),
+    /// Sets the last refused write of a client and lane.
+    Refusal((NodeId, u32), Option<u64>),
 }
 
 impl Write {
@@ -102,7 +111,7 @@ impl Write {
     /// Returns the key that the write affects, if any.
     pub fn place(&self) -> Option<&RingKey> {
         match self {
-            Self::Life(..) | Self::Facts(_) => None,
+            Self::Life(..) | Self::Facts(_) | Self::Refusal(..) => None,
             Self::Record(place, _) | Self::GiveAway(place, _) | Self::Hint(place, _) => Some(place),
             Self::Change(it) => Some(&it.0),
             Self::Replace(place, ..) => Some(place),
@@ -168,6 +177,7 @@ impl Storage for Disk {
             Write::Replace(place, dot, new) => {
                 self.apply(Write::part(place, Change { goes: smallvec![dot], comes: smallvec![new] }))
             }
+            Write::Refusal(lane, seq) => Write::Refusal(lane, self.refused.set(lane, seq)),
         }
     }
 }
@@ -196,6 +206,8 @@ mod tests {
             .collect();
         writes.extend([
             Write::Life(1, 1, 1),
+            Write::Refusal((NodeId(5), 0), Some(1)),
+            Write::Refusal((NodeId(5), 0), Some(2)),
             Write::Record(places[0].clone(), None),
             Write::Hint(places[1].clone(), Some(hint)),
             Write::Record(places[1].clone(), Some(record(9))),

@@ -70,7 +70,7 @@ mod table;
 
 pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
-pub use disk::{Disk, Hint, Record, Write};
+pub use disk::{Disk, Hint, Record, Refusals, Write};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
     Access, KvRequest, NodeId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Value,

@@ -99,7 +99,7 @@ pub(crate) struct Disk<P: Protocol> {
     pub(crate) variations: Option<Box<DiskVariations>>,
     outbox: VecDeque<(WriteCount, HeldOutput<P>)>,
     /// The undo log: the inverses of the writes that are not durable, oldest first.
-    undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
+    pub(crate) undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
     /// The number of power losses and resets. Each one aborts the sync in progress.
     boot: u32,
     rng: Rng,

@@ -4,7 +4,6 @@ mod fast_writes;
 mod handoff;
 mod reads;
 mod rebalancing;
-mod refusals;
 mod requests;
 mod tombstones;
 mod writes;
@@ -12,7 +11,7 @@ mod writes;
 use std::sync::Arc;
 
 pub use anti_entropy::PartitionTree;
-use distlab_components::answered::{Answered, Memory};
+use distlab_components::answered::{Answered, Memory, Session};
 use distlab_components::versions::{Dot, Rule, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, StateRecorder, Status};
@@ -128,9 +127,9 @@ impl Server {
         let blank = if disk.lives == 0 { lives } else { disk.blank };
         let turn = disk.turn.max(1);
         self.gossip = gossip::Node::new(self.config.gossip, Style::Both, Vec::new());
-        self.gossip.facts = refusals::membership(&disk.facts);
-        for session in refusals::refused_writes(&disk.facts) {
-            self.taken.once(0, &session, Memory::All, || ());
+        self.gossip.facts = disk.facts.clone();
+        for (&(client, lane), &seq) in &disk.refused {
+            self.taken.once(0, &Session { client, lane, seq }, Memory::All, || ());
         }
         self.load_tombstones(cx.disk());
         self.count = u64::from(lives) << 32; // responses to an earlier incarnation may still arrive

@@ -26,7 +26,9 @@ impl Server {
     pub(super) fn update_membership(&mut self, cx: &mut Cx<'_, Node>) {
         let cx = &mut cx.serving_nothing();
         self.ensure_view();
-        super::refusals::persist_membership(cx, &self.gossip.facts);
+        if cx.disk().facts != self.gossip.facts {
+            cx.write(Write::Facts(self.gossip.facts.clone()));
+        }
         let Some(mut view) = self.view.take() else { return };
         let before = (view.made, view.next.as_ref().map(|it| it.step >= 2));
         view.update(&self.gossip.facts);

@@ -8,7 +8,7 @@
 //! ```
 use std::borrow::Cow;
 
-use distlab_components::answered::{Memory, Session};
+use distlab_components::answered::Memory;
 
 use super::*;
 use crate::dynamo::config::Hints;
@@ -251,8 +251,10 @@ impl Server {
             // The write may have been executed by a node that timed out earlier, or by this node before a
             // crash.
             *spread |= self.unsure || !ask.skip.is_empty();
-            if !*spread && ask.what.writes() {
-                super::refusals::persist_refusal(cx, &ask.session);
+            let Session { client, lane, seq } = ask.session;
+            let is_latest = || cx.disk().refused.get(&(client, lane)).is_none_or(|refused| *refused < seq);
+            if !*spread && ask.what.writes() && is_latest() {
+                cx.write(Write::Refusal((client, lane), Some(seq)));
             }
         }
         asker.respond(cx, ask, answer);

@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::actor::{Actor, Call, Disk, Msg, Reply, Write};
+use crate::migrations;
 
 /// The first byte of a built-in protocol's value in postcard.
 const BUILTIN: u8 = 0;
@@ -78,7 +79,7 @@ impl Codec for Actor {
     fn decode_writes(mut bytes: &[u8]) -> Result<Vec<Write>, String> {
         let mut writes = Vec::new();
         while !bytes.is_empty() {
-            writes.push(take_postcard(&mut bytes)?);
+            writes.extend(migrations::dynamo::logged_writes(take_postcard(&mut bytes)?));
         }
         Ok(writes)
     }
