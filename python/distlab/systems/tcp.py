@@ -388,9 +388,7 @@ class Tcp(Cluster):
         steps = _programs(a, b, defaults)
         options.setdefault("trace", self._traits.default_trace)
         first = _initial_sequence_numbers(isn)
-        hosts = {
-            name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps
-        }
+        hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
         super().__init__(hosts, **options)
         for name, program in steps.items():
             for step in program:

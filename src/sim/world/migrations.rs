@@ -4,7 +4,7 @@
 //! their ends under a new slowdown. The parts of a joined world of 0.5.0 have no counters.
 use crate::recorders::timeline::ChangeKind;
 use crate::world::World;
-use crate::{Input, Protocol};
+use crate::{Input, Protocol, Storage};
 
 #[doc(hidden)]
 impl<P: Protocol> World<P> {
@@ -22,6 +22,16 @@ impl<P: Protocol> World<P> {
         for node in &mut self.nodes {
             node.state.iter_mut().chain([&mut node.spawned]).for_each(&mut migrate);
         }
+    }
+
+    /// Returns each disk with the inverses of its writes that are not durable, oldest first.
+    pub fn undo_logs(
+        &mut self,
+    ) -> impl Iterator<Item = (&P::Disk, impl DoubleEndedIterator<Item = &mut <P::Disk as Storage>::Write>)>
+    {
+        self.nodes
+            .iter_mut()
+            .map(|node| (&node.content, node.machine.disk.undo.iter_mut().map(|(_, write)| write)))
     }
 
     /// Up to 0.3.0, a node that was started during a pause was up, although its start handler had not run.

@@ -202,7 +202,7 @@ fn merging_sessions_preserves_verdicts() {
         let text = to_edn(TxnRwRegister, &test.records);
         let history = jepsen::read(&text, &jepsen::ReadOptions::default()).unwrap().history;
         for model in models {
-            assert!(sessions::should_merge(&history, model.into()), "seed {seed}");
+            assert!(sessions::should_merge(&history, model), "seed {seed}");
             test.options.consistency_models = vec![model.name().into()];
             let expected = transactions::check(&history, model, &Budget::default()).unwrap().ok;
             assert_eq!(test.results()["valid"], json!(expected), "seed {seed}, {model}");

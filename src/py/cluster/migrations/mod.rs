@@ -3,6 +3,8 @@
 //!
 //! A new field needs no step here if its default is right for old worlds. A step that needs private access belongs in
 //! a module `migrations` of the crate concerned, and is called from [`migrate`].
+pub mod dynamo;
+
 use std::hash::Hasher;
 
 use distlab_data::file::{self, OpenError, Version};
@@ -34,6 +36,7 @@ fn migrate(world: &mut World<Actor>, version: Version) {
     if version < [0, 9, 0] {
         let nodes = world.nodes().len() as u32;
         world.migrate_states(|actor| migrate_actor(actor, nodes));
+        dynamo::upgrade_undo_logs(world);
         world.migrate();
     }
 }

@@ -149,6 +149,21 @@ def test_a_restarted_node_does_not_fail_a_write_that_others_stored() -> None:
     assert write.status == "info"
 
 
+def test_a_duplicate_of_a_failed_write_has_no_effect_after_a_restart() -> None:
+    shop = dl.Dynamo(3, w=3, r=2, hints="off", probe=None, network=DELAY)
+    shop.crash("n2").client("ann").put("unsure", 1, node="n0")
+    shop.run_for("1s").manual = True
+    put = shop.client("ann").put("x", 2, node="n0")
+    (request,) = shop.pending(kind="message", src="ann")
+    shop.duplicate(request["id"])
+    shop.deliver(request["id"])
+    shop.deliver(src="n0", dst="ann")
+    assert put.status == "fail"
+    shop.recover("n2").crash("n0").recover("n0").manual = False
+    shop.run_for("5s").run_until(read := shop.client("bob").get("x"))
+    assert (read.status, read.values) == ("ok", [])
+
+
 def test_no_write_is_reported_as_failed_soon_after_a_restart() -> None:
     """A restarted node may have executed a duplicate before its crash. It reports "fail" only once clients time out."""
     shop = dl.Dynamo(3, w=3, hints="off", network=DELAY, probe=None)
