@@ -50,9 +50,12 @@ def dumps(value: Any) -> bytes:
 
 def _opened(name: str, saved: bytes) -> Any:
     """Unpickle an exception from the versioned format with a checksum."""
+    from .._compat.migrations import upgrade, version_of
     from .._core import load_data
 
-    return _rebuild(*pickle.loads(load_data(name, saved)))
+    error = _rebuild(*pickle.loads(load_data(name, saved)))
+    vars(error).update(upgrade(name, version_of(saved), vars(error)))
+    return error
 
 
 def _rebuild(make: Any, arguments: Any, state: Any = None) -> Any:

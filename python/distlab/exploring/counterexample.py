@@ -404,11 +404,6 @@ def _made(system: Any, known: Mapping[str, Any]) -> Counterexample:
     return Counterexample(system, **known)
 
 
-def _restored(saved: bytes, known: Mapping[str, Any]) -> Counterexample:
-    """Restore a counterexample from a pickle of version 0.1.0."""
-    return _made(_deferred.cluster.load(saved), known)
-
-
 def unpacked(text: str) -> bytes:
     """Return the bytes that :meth:`Counterexample.to_pytest` encoded as text."""
     try:

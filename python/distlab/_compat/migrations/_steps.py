@@ -54,7 +54,7 @@ def upgrade(kind: str, version: str, parts: Parts) -> Parts:
 
 
 def version_of(saved: bytes) -> str:
-    """Return the version that has written a saved cluster."""
+    """Return the version that has written a saved cluster or value."""
     if saved.startswith(b"distlab world\n"):
         return "0.1.0"
     return saved[: saved.find(b"\n")].decode(errors="replace").rpartition(" ")[2]

@@ -17,6 +17,7 @@ from ...errors import LiveError, SaveFileError
 from . import Parts, step
 
 if TYPE_CHECKING:
+    from ...exploring.counterexample import Counterexample
     from ...live.folder import Folder
 
 _PLAN_FORMATS = [f"distlab plan {number}" for number in range(1, 8)]
@@ -48,6 +49,14 @@ def counterexample_from_json(content: bytes) -> Parts | None:
         raise
     except (AttributeError, KeyError, TypeError, ValueError, zlib.error) as error:
         raise SaveFileError(f"this saved counterexample is damaged: {error}") from error
+
+
+def unpickled_counterexample(saved: bytes, known: Parts) -> Counterexample:
+    """Return the counterexample of a cluster from a pickle of 0.1.0."""
+    from ...cluster import load
+    from ...exploring.counterexample import Counterexample
+
+    return Counterexample(load(saved), **known)
 
 
 def upgraded_counterexample(saved: Parts) -> Parts:

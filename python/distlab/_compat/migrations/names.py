@@ -76,6 +76,7 @@ RENAMED = {
     },
     "cluster.nodes.portrait": {"LogPortrait": ":LogSummary", "Portrait": ":NodeSummary"},
     "experiments.swarms.swarm": {"_Coverage": "builtins:dict"},
+    "exploring.counterexample": {"_restored": "distlab._compat.migrations.formats:unpickled_counterexample"},
     "mapreduce.job": {"_same": ":unchanged"},
     "systems.detectors": {"Told": ":PerfectDetector"},
 }

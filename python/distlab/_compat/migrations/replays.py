@@ -82,12 +82,24 @@ class _Edit(NamedTuple):
 
 @step("Failure", "0.8.0")
 def _upgrade_failure(parts: Parts) -> None:
-    """Use the present names, and state the rule that 0.6.0 and 0.7.0 applied by default, if the run has broken it."""
-    needs_rule = parts["broken"] == "serves again" and _UNNAMED_OUTAGE.search(parts["detail"]) is not None
+    needs_rule = _needs_rule(parts["broken"], parts["detail"])
     parts["replay"] = upgraded_replay(parts["replay"], serves_again=needs_rule)
     if hasattr(run := parts["run"], "make"):
         make = _with_present_keywords(run.make)
         parts["run"] = replace(run, make=partial(serving_again, make) if needs_rule else make)
+
+
+@step("ConsistencyViolation", "0.8.0")
+@step("InvariantViolation", "0.8.0")
+def _upgrade_violation(parts: Parts) -> None:
+    if parts["replay"]:
+        needs_rule = _needs_rule(parts.get("invariant"), parts.get("detail", ""))
+        parts["replay"] = upgraded_replay(parts["replay"], serves_again=needs_rule)
+
+
+def _needs_rule(broken: str | None, detail: str) -> bool:
+    """Return whether a run has broken the rule of 0.6.0 and 0.7.0 that every node must serve again."""
+    return broken == "serves again" and _UNNAMED_OUTAGE.search(detail) is not None
 
 
 def serving_again(make: Make, seed: int) -> Cluster:

@@ -97,3 +97,11 @@ dl.LoadBalancer(retry=dl.Retry()), other.weather(retry=1), 'cluster.strike()'
 dl.endure(cluster, plan, until=1.0)
 """
     assert upgraded_replay(own + stored) == own + present
+
+
+def test_the_replay_of_a_stored_exception_repeats_it():
+    error = pickle.loads((SAVED / "violation-0.8.0.pickle").read_bytes())
+    assert "dl.PerfectDetector(" in error.replay
+    with pytest.raises(dl.InvariantViolation) as raised:
+        exec(error.replay, {"__name__": "replay"})
+    assert raised.value.invariant == error.invariant
