@@ -144,8 +144,9 @@ def test_a_counterexample_keeps_its_diagram_in_saves_and_pickles(tmp_path):
     saved = dl.Counterexample.load(found.violation.save(tmp_path / "steps"))
     for copy in (saved, pickle.loads(pickle.dumps(found.violation))):
         assert texts(dl.plot.sequence(copy)) == expected
-    saved._recording = saved._recording[:3]  # as earlier versions saved it
-    older = texts(dl.plot.sequence(pickle.loads(pickle.dumps(saved))))
+    data = saved._data()
+    (tmp_path / "older").write_bytes(dl._core.save_data("counterexample", data | {"recording": data["recording"][:3]}))
+    older = texts(dl.plot.sequence(pickle.loads(pickle.dumps(dl.Counterexample.load(tmp_path / "older")))))
     assert "RequestVote(term 1)" in older and not any(text.endswith(" ms") for text in older)
     saved._recording = None
     assert texts(dl.plot.sequence(saved)) == expected
