@@ -603,12 +603,12 @@ class World:
         """Return a hash of all inputs of these nodes so far."""
 
     def metrics(self, part: int | None = None) -> dict[str, Any]:
-        """Return the event counters by name. Those of a part are None if version 0.5.0 has saved the world."""
+        """Return the event counters by name. Those of a part are None if they were not recorded."""
 
     def fault_log(self) -> list[tuple[int, Any]] | None:
         """Return the time in nanoseconds and the data of each fault and repair so far, at every trace level.
 
-        A fault that was aimed at a role has the node that it hit. None if an older save without a trace lacks them.
+        A fault that was aimed at a role has the node that it hit. None if they were not recorded.
         """
 
     def set_trace(self, level: Literal["off", "summary", "full"]) -> None:

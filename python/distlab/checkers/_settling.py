@@ -65,7 +65,8 @@ def settling(operations: Mapping[str, Any], changes: Sequence[float] | None, war
         return Settling(math.inf, "a cache is still filling (the run is too short)")
     if changes is None:
         found = _between_changes(invoked, latency, status, (-math.inf,))  # a fault may precede the first request
-        differs = not found.reason and (found.is_ambiguous or not warm_up(latency).is_steady)
+        has_slow_start = _waits_for_service(*_rows(~np.isnan(latency), invoked, latency))
+        differs = not found.reason and (found.is_ambiguous or has_slow_start or not warm_up(latency).is_steady)
         return found._replace(is_ambiguous=differs, lacks_faults=differs)
     if not cold or min(changes, default=math.inf) < warm:
         found = _between_changes(invoked, latency, status, changes)
@@ -133,6 +134,13 @@ def _before_first_response(invoked: Floats, latency: Floats, change: float) -> i
         return 0
     is_long = first - invoked[0] > 3 * latency[count:].max()
     return count if is_long and not _have_same_mean(latency, latency[count:]) else 0
+
+
+def _waits_for_service(invoked: Floats, latency: Floats) -> bool:
+    """Return whether the first response took far longer than a typical one, and that wait changes the mean."""
+    first = (invoked + latency).min(initial=math.inf)
+    later = latency[invoked >= first - 1e-10]
+    return len(later) > 0 and first - invoked[0] > 10 * np.median(later) and not _have_same_mean(latency, later)
 
 
 def _rows(mask: NDArray[np.bool_], *columns: NDArray[Any]) -> list[NDArray[Any]]:

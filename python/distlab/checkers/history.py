@@ -720,9 +720,9 @@ class History(Savable, WarningScope):
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        history = cls(parts["columns"], questions=parts.get("questions"))
-        history._schedule, history._untimed = parts.get("schedule"), parts.get("untimed")
-        history._requested, history._headings = parts.get("requested"), parts.get("headings")
+        history = cls(parts["columns"], questions=parts["questions"])
+        history._schedule, history._untimed = parts["schedule"], parts["untimed"]
+        history._requested, history._headings = parts["requested"], parts["headings"]
         return history._with_facts(**{name: parts[name] for name in RunFacts._fields if name in parts})
 
     def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:

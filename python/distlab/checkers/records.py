@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._compat._saved import Savable, written
+from .._compat.migrations import set_plain_state
 from .._core import Payloads, nanoseconds
 from .._support import _deferred
 from .._support import _latency_caveats as doubts
@@ -526,7 +527,7 @@ class Trace(Savable):
 
     level: str | None = None
     _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
-    # The contents of messages, as bytes after loading. Earlier versions saved none; None if the cluster records none.
+    # The contents of messages, as bytes after loading. Empty if they are lost; None if the cluster records none.
     _payloads: Payloads | bytes | None = b""
     _details: Mapping[str, Any] | None = (
         None  # the steps, operations and states of a counterexample, which has no world
@@ -549,8 +550,7 @@ class Trace(Savable):
         vars(trace).update({name: part for name, part in parts.items() if name.startswith("_")})
         return trace
 
-    def __setstate__(self, state: dict[str, Any]) -> None:  # loads pickles of version 0.1.0
-        self.__dict__.update(state, columns=Columns(state["columns"]))
+    __setstate__ = set_plain_state
 
     @classmethod
     def _of(cls, raw: Mapping[str, Any]) -> Trace:

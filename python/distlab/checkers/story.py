@@ -6,7 +6,6 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from .._compat._saved import Savable, write_whole
 from .._support import _deferred
@@ -19,11 +18,6 @@ __all__ = ["Story", "StoryStep", "with_none"]
 
 MAX_DETAILS = 6
 """The number of a step's writes, notes, lost messages and lost timers that are printed, of each."""
-
-_LATER_FIELDS = (
-    *("skipped", "repeats", "clock_jump", "writes", "notes", "lost_messages", "lost_timers", "is_duplicate"),
-    *("effects", "is_missed", "rolls_back"),
-)
 
 _FATES = {
     "lost": "lost",
@@ -138,9 +132,6 @@ class StoryStep(Savable):
     is_missed: bool = field(default=False, repr=False)
     rolls_back: bool = field(default=False, repr=False)
 
-    def _parts(self) -> dict[str, Any]:
-        return {name: part for name, part in super()._parts().items() if part or name not in _LATER_FIELDS}
-
     def _other_effects(self) -> list[str]:
         """Return a line for each effect other than changes. Replies are among them only if there are ``effects``."""
         notes = first_texts([f"notes {text!r}" + (f": {number}" if number else "") for text, number in self.notes])
@@ -224,9 +215,6 @@ class Story(Savable):
     remark: str = ""
     diagnostics: tuple[tuple[str, str], ...] = ()
     ending: tuple[str, ...] = ()
-
-    def _parts(self) -> dict[str, Any]:
-        return {name: part for name, part in super()._parts().items() if part or name not in ("diagnostics", "ending")}
 
     def __len__(self) -> int:
         return len(self.steps)

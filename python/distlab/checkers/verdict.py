@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, NamedTuple, Self
+from typing import Any, NamedTuple
 
 from .. import _core, units
 from .._compat._saved import Savable, savable
@@ -186,12 +186,6 @@ class Verdict(Savable):
     vacuous: str | None = None
     assumption: str | None = None
     _needs_initial_state = False  # whether that is why ``ok`` is None
-
-    @classmethod
-    def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        if str(parts.get("reason")).startswith("the initial state is unknown"):  # older saves have only this text
-            parts = {**parts, "_needs_initial_state": True}
-        return super()._made_of(parts)
 
     @property
     def witness(self) -> list[Operation] | dict[str, list[Operation]] | None:

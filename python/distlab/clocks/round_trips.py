@@ -59,7 +59,7 @@ class RoundTrips(Savable):
     0.54
     """
 
-    __slots__ = ("_known", "_timeout", "smoothed", "variation")  # _timeout is set only by pickles of version 0.2
+    __slots__ = ("_known", "smoothed", "variation")
 
     _known: tuple[int, int] | None
     smoothed: float

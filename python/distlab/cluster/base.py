@@ -69,9 +69,6 @@ __all__ = ["Checkpoint", "Cluster", "load"]
 
 _ZONES = "lists of names of nodes"
 
-_START = 0
-"""The kind of entry in the simulator's timeline that says that a node has started."""
-
 NODE_BYTES = 12_000
 """Upper bound on the address space per node, in bytes: about 7 kB, plus spare capacity in the list of nodes."""
 
@@ -131,9 +128,11 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
     _protocol: ClassVar[str] = ""  # short for _traits.protocol, for use in this folder, and on self in subclasses
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
+    _derived_tolerance: Tolerance | None = None  # the one that the settings give, if it is not that of the class
+    _network_loss: float | None = None  # the probability that the network was created with; None if not recorded
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     # The attributes to save, besides those of base classes.
-    _kept: ClassVar[tuple[str, ...]] = ("_loaded", "_has_hardware", "_has_instant_disk")
+    _kept: ClassVar[tuple[str, ...]] = ("_loaded", "_has_hardware", "_has_instant_disk", "_network_loss")
     _regions: NodeRegions
 
     def __init__(
@@ -164,6 +163,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
             settings["network"]["places"]["of"] = self._assign_regions(sites_by_name(network.places), nodes)
             self._regions.region_names = tuple(region_names(network.places))
         self._note_settings(settings)
+        self._network_loss = 0.0 if network is None else float(network.loss)
         self._create_world(settings, nodes)
         if hardware is not None:
             self._world.slow_computations()
@@ -177,10 +177,24 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
             self._has_instant_disk = disk._stays_instant() and bool(self._world.python_nodes())
         if self._regions.node_regions is not None:
             self._regions.warn_of_missing_servers(self)
+        self._derive_tolerance()
         self._journal.calls.clear()  # the calls so far are part of the constructor
         if type(self) is Cluster and (made := self._journal.made) is not None:  # the caller may change its nodes later
             options = {name: it for name, it in made[1].items() if name != "nodes"}
             self._journal.made = ({**nodes, **self._world.python_nodes()},), options
+
+    def _derive_tolerance(self) -> None:
+        """Adapt the fault model to the settings. The result is not saved, unless it comes from a model of the user."""
+        initial = vars(self).get("tolerance", type(self).tolerance)
+        self._fit_tolerance()
+        if initial is _classes.get(self._protocol, Cluster).tolerance:
+            self._derived_tolerance = vars(self).get("tolerance")
+
+    def _fit_tolerance(self) -> None:
+        """Narrow ``tolerance`` as the settings require. Loading calls it too, so it may read only saved attributes."""
+
+    def _has_lossy_network(self) -> bool:
+        return bool(self._network_loss)
 
     def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
         return self._regions.assign(sites, initial)
@@ -594,10 +608,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         """Load a cluster from the bytes that :meth:`save` returned, or from a file. See :func:`distlab.load`."""
         world, notes = opened(source, nodes)
         cls._refuse_later(notes)
-        cluster = cls._from_world(world, notes)
-        is_this_system = cls._is_saved(cluster) if _SYSTEM not in notes else notes[_SYSTEM] == cls._protocol
-        if cls._protocol and not is_this_system:
+        if cls._protocol and notes[_SYSTEM] != cls._protocol:
             raise ParameterError("source", world.names, f"a saved {cls.__name__}")
+        cluster = cls._from_world(world, notes)
         cluster._restore()
         cluster._watch_again(notes.get(_PREDICATES, ()), notes.get(_MEMORIES, {}))
         return cluster
@@ -617,7 +630,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
 
     def _notes(self) -> dict[str, Any]:
         """Return the data that is saved along with the world."""
-        own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
+        own: dict[str, Any] = {}
         if self._monitored:
             own[_PREDICATES] = list(self._monitored)
         if memories := self._world.save_memories():
@@ -627,19 +640,20 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         return {_SYSTEM: self._protocol, **own} | self._saved_values()
 
     def _saved_values(self) -> dict[str, Any]:
-        """Return the saved attributes, and the saved fields of the members, sorted by their keys in a file."""
+        """Return the saved attributes, the saved fields of the members, and the user's fault model, sorted by key."""
         values = {name: getattr(self, name) for name in self._saved_attributes()}
         values |= {key: getattr(vars(self)[member], key[1:]) for key, member in _KEPT_BY_MEMBERS.items()}
-        for key in ("_dropped_faults", "_has_hardware", "_has_instant_disk", "_late_clients"):
-            if not values[key]:  # older versions refuse a file that has this key
-                del values[key]
+        if vars(self).get("tolerance") not in (None, self._derived_tolerance):
+            values["tolerance"] = self.tolerance
         return dict(sorted(values.items()))
 
     def _load_values(self, notes: Mapping[str, Any]) -> None:
-        """Set those of these values that a file has, and the fault model."""
+        """Set those of these values that a file has, and derive the fault model unless it is among them."""
         vars(self).update({name: notes[name] for name in (*self._saved_attributes(), "tolerance") if name in notes})
         for key in notes.keys() & _KEPT_BY_MEMBERS.keys():
             setattr(vars(self)[_KEPT_BY_MEMBERS[key]], key[1:], notes[key])
+        if "tolerance" not in notes:
+            self._derive_tolerance()
 
     @classmethod
     def _from_world(cls, world: World, notes: Mapping[str, Any]) -> Self:
@@ -648,12 +662,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         vars(cluster).update(initial_attributes(), _world=world)
         for at, verb, arguments in notes.get(_AGENDA, ()):
             cluster._plan(at, Call(verb, arguments))
-        if "_loaded" not in notes:
-            cluster._loaded = 1 + int(max(world.outcomes()["load"], default=-1))
-        if "_reconfigurations" not in notes:  # older saves show only the nodes that were added
-            timeline = world.timeline()
-            starts = timeline["time_ns"][timeline["kind"] == _START].tolist()
-            cluster._journal.reconfigurations = [(time_ns, "") for time_ns in starts if time_ns]
         cluster._load_values(notes)
         return cluster
 
@@ -670,14 +678,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
 
         classes = units.listed(nodes, "nodes", "a list of classes")
         return load(unpacked(text), classes)
-
-    @classmethod
-    def _is_saved(cls, cluster: Cluster) -> bool:
-        """Guess from the first node's disk whether a file that names no system holds a cluster of this class."""
-        first = cluster._world.names[0]
-        _, disk = cluster._world.state(first)
-        python_objects = map(cluster.node, cluster._world.python_nodes())
-        return isinstance(disk, dict) and cls._protocol in disk and all(node is None for node in python_objects)
 
     def _restore(self) -> None:
         """Rebuild the Python-side state that is not saved. Subclasses override this."""
@@ -887,8 +887,8 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     Notes
     -----
     Pass the functions and classes of MapReduce jobs as ``nodes`` too. They are recognized by their source code. If
-    another Python version saved the file, lambdas without source code, and all lambdas in files of distlab 0.2.0, are
-    matched by position: pass exactly those that the jobs use, in the order of their first use.
+    another Python version saved the file, lambdas without source code are matched by position: pass exactly those that
+    the jobs use, in the order of their first use. The same holds for all lambdas if the file lacks their source.
 
     Saved data has only the names of code, so a process keeps that code, and any cluster that it refers to. It keeps the
     policies, state machines, services, programs and job functions of a saved or pickled cluster until it ends. It keeps
@@ -903,13 +903,10 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     True
     """
     world, notes = _opened_with_systems(source, nodes)
-    plain = Cluster._from_world(world, notes)
-    system = _guessed_class(plain) if _SYSTEM not in notes else _class_of_protocol(notes[_SYSTEM])
+    system = _class_of_protocol(notes[_SYSTEM])
     system._refuse_later(notes)
-    cluster = plain if system is Cluster else system._from_world(world, notes)
+    cluster = system._from_world(world, notes)
     cluster._restore()
-    if not all(hasattr(cluster, name) for name in system._saved_attributes()):  # the guessed system was wrong
-        cluster = plain
     cluster._watch_again(notes.get(_PREDICATES, ()), notes.get(_MEMORIES, {}))
     return cluster
 
@@ -953,10 +950,12 @@ def _class_of_protocol(protocol: str) -> type[Cluster]:
     return _classes[protocol] if protocol else Cluster
 
 
-def _guessed_class(cluster: Cluster) -> type[Cluster]:
-    """Guess the class of a saved cluster whose file does not name its system, as in version 0.1.0."""
-    _deferred.systems.import_all()
-    return next((it for it in _classes.values() if it._is_saved(cluster)), Cluster)
+def tolerance_on_loading(protocol: str, notes: Mapping[str, Any]) -> Tolerance:
+    """Return the fault model that a cluster or a part gets when it is loaded with these attributes."""
+    cluster = object.__new__(_class_of_protocol(protocol))
+    vars(cluster).update(initial_attributes())
+    cluster._load_values(notes)
+    return cluster.tolerance
 
 
 list_methods(Cluster)

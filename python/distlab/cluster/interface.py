@@ -271,9 +271,9 @@ class ClusterInterface(ReaderInterface):
 
     # -- drawing faults, and setting up a fault run ---------------------------------------------------
 
+    @abstractmethod
     def _has_lossy_network(self) -> bool:
-        """Return whether the network was created with a probability of loss."""
-        return bool(self._world_settings.get("network", {}).get("loss"))
+        """Return whether the network is known to have been created with a probability of loss."""
 
     @abstractmethod
     def _keeps_instant_syncs(self) -> bool:

@@ -433,7 +433,7 @@ class Observed(ClusterInterface):
 
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
         """Return the times in seconds of the changes that affect a workload, or all requests; None if unknown."""
-        return change_times(cast("Cluster", self), load, self._world.fault_log())
+        return change_times(cast("Cluster", self), load, self._view.known_faults())
 
     @property
     def cuts(self) -> list[tuple[str, str]]:

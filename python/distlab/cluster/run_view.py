@@ -11,7 +11,10 @@ from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from .nodes.state_view import StateView
+from .timeline import CHANGES
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -23,6 +26,8 @@ Timed = list[tuple[int, Any]]
 
 Decisions = tuple[Callable[[], Timed], Callable[[], Timed]]
 """The functions that return the faults and the steps that an adversary has chosen so far."""
+
+_FAULT_ROWS = ("crash", "pause", "resume", "fault")
 
 
 def _native(name: str) -> Any:
@@ -50,7 +55,7 @@ class RunView:
     counts_by_kind: Callable[[], list[tuple[str, int, int]]] = _native("request_kinds")  # requests and successes
     origins: Callable[[], dict[str, Any]] = _native("origins")  # the caller and parent of each operation of a part
 
-    fault_log: Callable[[], Timed | None] = _native("fault_log")  # None if an older save lacks it
+    fault_log: Callable[[], Timed | None] = _native("fault_log")  # None if it was not recorded
     trace_from: Callable[[int], TraceColumns] = _native("trace")  # from a row on, among those that are still kept
     handler_calls: Callable[[int, int], list[Any]] = _native("steps")  # those that begin between two rows
 
@@ -60,6 +65,23 @@ class RunView:
     def present(self) -> StateView:
         """Return the nodes as users' predicates see them, without a system's changes to their status."""
         return StateView(self._world)
+
+    def known_faults(self) -> Timed | None:
+        """Return the log of faults or, if it was not recorded, the kind and the node of each fault in the trace.
+
+        Returns None if the trace may lack some of them too.
+        """
+        if (log := self.fault_log()) is not None:
+            return log
+        trace, changes = self._world.trace(), self._world.timeline()["kind"].tolist()
+        was_interrupted = any(CHANGES[kind] in ("suspend", "restate") for kind in changes)
+        begins_at_zero = len(trace["kind"]) > 0 and not trace["time_ns"][0] and not trace["dropped"]
+        if was_interrupted or not begins_at_zero or trace["level"] == "off":
+            return None
+        is_fault = np.isin(trace["kind"], [trace["kinds"].index(kind) for kind in _FAULT_ROWS])
+        rows = zip(*(trace[column][is_fault].tolist() for column in ("time_ns", "label", "node")), strict=True)
+        names = dict(enumerate(self.names))
+        return [(time_ns, {trace["labels"][label]: {"node": names.get(node)}}) for time_ns, label, node in rows]
 
     def pending(self, nodes: set[int] | None = None, *, payloads: bool = False) -> list[Pending]:
         """Return the pending events in order: all, or those to and from some nodes."""

@@ -15,7 +15,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from .. import units
 from .._compat._saved import opening, replacing
-from .._compat.migrations import upgrade, version_of
+from .._compat.migrations import upgrade_cluster
 from .._core import World, later_version
 from .._support._extras import tqdm_class
 from .._support._free_memory import release_freed_memory
@@ -102,9 +102,6 @@ class EndlessRunWatch:
 LATER = "later"
 """Key in a loaded cluster's attributes: the distlab version that saved it, present only if newer than this one."""
 
-WORLD = "world"
-"""Key under which the steps that upgrade a saved cluster's attributes find its world."""
-
 JOBS = "_saved_jobs"
 """Key in a saved cluster's attributes: the jobs of a MapReduce cluster."""
 
@@ -160,8 +157,7 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
         world, notes = World.open(saved, classes)
     if len(saved) > 1 << 20:
         release_freed_memory()
-    notes = upgrade("cluster", version_of(saved), {**(notes or {}), WORLD: world})
-    del notes[WORLD]
+    notes = upgrade_cluster(saved, world, notes)
     if functions and JOBS in notes:
         notes[JOBS] = with_given_functions(notes[JOBS], functions)
     later = {} if (version := later_version(saved)) is None else {LATER: version}

@@ -15,7 +15,7 @@ CHANGES = ("start", "role", "fault", "suspend", "restate")
 
 
 class Timeline(TypedDict, total=False):
-    """Columns with an entry for each change, and facts. Older saves and counterexamples lack some of them."""
+    """Columns with an entry for each change, and facts. Those that were not recorded are missing."""
 
     time_ns: NDArray[np.int64]
     row: NDArray[np.int64]  # of the trace, counting dropped rows

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
 from typing import Any, Literal, NamedTuple
 
 from .._compat._saved import Savable, savable
@@ -103,10 +102,9 @@ class Threads(Savable):
     ('ABABA', {'A': 3.0, 'B': 3.0})
     """
 
-    # Empty defaults, for loading schedules that were saved without these attributes.
-    turnaround: Mapping[str, float] = MappingProxyType({})
-    waiting: Mapping[str, float] = MappingProxyType({})
-    response: Mapping[str, float] = MappingProxyType({})
+    turnaround: Mapping[str, float]
+    waiting: Mapping[str, float] | None  # None if it was not recorded
+    response: Mapping[str, float]
 
     def __init__(
         self,

@@ -13,7 +13,7 @@ __all__ = ["OSDI04", "OSDI04_GREP", "OSDI04_SORT", "Hardware"]
 
 
 class Hardware(Savable, Mapping[str, Any]):
-    """A set of cluster options: ``dl.MapReduce(**hardware)``. The built-in sets store ``nodes`` as ``"machines"``.
+    """A set of cluster options: ``dl.MapReduce(**hardware)``.
 
     Unlike a :class:`distlab.Hardware`, it also has the size of the cluster and the costs of tasks. Add
     ``hardware=dl.Hardware()`` to keep all its figures, and let ``slow(factor=...)`` stretch the tasks.
@@ -21,7 +21,7 @@ class Hardware(Savable, Mapping[str, Any]):
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.mapreduce.OSDI04["machines"], dl.mapreduce.OSDI04.scaled(0.1)["machines"]
+    >>> dl.mapreduce.OSDI04["nodes"], dl.mapreduce.OSDI04.scaled(0.1)["nodes"]
     (1700, 170)
     """
 
@@ -40,12 +40,11 @@ class Hardware(Savable, Mapping[str, Any]):
     def scaled(self, share: float) -> Hardware:
         """Return a cluster with ``share`` times as many machines, and the same backbone bandwidth per machine."""
         factor = units.number(share, "share", "a number above 0")
-        count = "nodes" if "nodes" in self._options else "machines"
-        machines = round(self._options[count] * factor)
+        machines = round(self._options["nodes"] * factor)
         if machines < 1:
             raise ParameterError("share", share, "a share with at least one machine")
         backbone = round(units.bandwidth(self._options["backbone"], "backbone") * factor)
-        return Hardware({**self._options, count: machines, "backbone": backbone})
+        return Hardware({**self._options, "nodes": machines, "backbone": backbone})
 
     def __repr__(self) -> str:
         return f"Hardware({self._options})"
@@ -53,7 +52,7 @@ class Hardware(Savable, Mapping[str, Any]):
 
 OSDI04 = Hardware(
     {
-        "machines": 1_700,
+        "nodes": 1_700,
         "map_slots": 2,
         "disk_speed": "18MiB",
         "backbone": "5.5GB",

@@ -9,10 +9,9 @@ from typing import Any
 
 from .. import units
 from ..cluster import Cluster
-from ..cluster.network import Network
 from ..errors import ParameterError
 
-__all__ = ["MAX_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow", "positive_span"]
+__all__ = ["MAX_NODES", "allow_recovery", "identical", "limited_names", "narrow", "positive_span"]
 
 MAX_NODES = 100_000
 """Maximum number of nodes of one kind. The simulator needs a few kilobytes for each."""
@@ -54,8 +53,3 @@ def allow_recovery(cluster: Cluster, needed_ns: int) -> None:
     """Extend the recovery deadline ``tolerance.heals`` if the cluster's timers need longer to recover from faults."""
     if needed_ns > units.positive(cluster.tolerance.heals, "heals"):
         narrow(cluster, heals=units.seconds(min(needed_ns, MAX_RECOVERY)))
-
-
-def loss_of(network: Network | None) -> float:
-    """Return the probability that a network loses a message when there is no fault."""
-    return 0.0 if network is None else float(network.loss)

@@ -145,7 +145,7 @@ class Broadcast(ReadableCluster):
         check_advice="A broadcast promises deliveries and their order: use the cluster's own check()",
     )
     _checks_deliveries = True  # check_broadcast() calls its check()
-    _kept = ("_members", "_order", "_reliability")
+    _kept = ("_config", "_members", "_order", "_reliability")
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -173,7 +173,7 @@ class Broadcast(ReadableCluster):
         timeout_ns = (
             _default_timeout(stated(options, "network")) if timeout is None else units.positive(timeout, "timeout")
         )
-        config = {
+        self._config: dict[str, Any] = {
             "members": names,
             "reliability": reliability.replace("-", "_"),
             "order": order,
@@ -181,12 +181,15 @@ class Broadcast(ReadableCluster):
             "retry": timeout_ns,
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
-        super().__init__(identical(names, {"broadcast": {"config": config}}), **options)
-        allow_recovery(self, 100 * timeout_ns)
-        if reliability == "byzantine" and order != "total" and len(names) > 3:
+        super().__init__(identical(names, {"broadcast": {"config": self._config}}), **options)
+
+    def _fit_tolerance(self) -> None:
+        reliability, order, count = self._reliability, self._order, len(self._members)
+        allow_recovery(self, 100 * self._config["retry"])
+        if reliability == "byzantine" and order != "total" and count > 3:
             # A Byzantine node's own broadcasts may never be delivered, so the workload does not wait for them.
             narrow(self, liars=True, idle=("unacknowledged",), load={"rate": 20.0, "wait": False})
-        elif reliability == "gossip" and order != "total" and fanout < len(names) - 1:
+        elif reliability == "gossip" and order != "total" and self._config["fanout"] < count - 1:
             narrow(self, alike=(), idle=("unacknowledged",))
 
     @property

@@ -113,7 +113,7 @@ class Crdt(ReadableCluster):
         words=WORDS,
         check_advice="A CRDT promises that its replicas converge: compare the cluster's values() after the updates",
     )
-    _kept = ("_kind",)
+    _kept = ("_config", "_kind")
     _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, *CLOCKS, "duplicates"),
@@ -149,7 +149,7 @@ class Crdt(ReadableCluster):
             )
         self._kind = kind = units.choice(kind, "kind", self.kinds)
         names, interval = limited_names(nodes, "nodes", MAX_REPLICAS), units.positive(sync_interval, "sync_interval")
-        config = {
+        self._config: dict[str, Any] = {
             "peers": names,
             "kind": kind.replace("g-set", "2p-set").replace("2p", "two-phase").replace("-", "_"),
             "ship": units.choice(ship, "ship", ("state", "delta", "operations")),
@@ -159,8 +159,10 @@ class Crdt(ReadableCluster):
         }
         if isinstance(network := stated(options, "network"), Network | None):
             options["network"] = replace(network or Network(), count_bytes=True)
-        super().__init__(identical(names, {"crdt": {"config": config}}), **options)
-        allow_recovery(self, 50 * interval)
+        super().__init__(identical(names, {"crdt": {"config": self._config}}), **options)
+
+    def _fit_tolerance(self) -> None:
+        allow_recovery(self, 50 * self._config["interval"])
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
         is_timed = self._kind == "lww-register"

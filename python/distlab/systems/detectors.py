@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
@@ -251,11 +251,13 @@ def detector_data(detector: Any) -> dict[str, Any]:
     return detector.to_data()
 
 
-def detection_ns(detector: Any) -> int:
-    """Return the approximate detection time after regular heartbeats, in nanoseconds."""
-    if isinstance(detector, Phi):
-        return round(detector.timeout() * units.SECOND)
-    return nanoseconds(detector.after if isinstance(detector, PerfectDetector) else detector.timeout, "detector")
+def detection_ns(detector: Mapping[str, Any]) -> int:
+    """Return the approximate detection time after regular heartbeats in nanoseconds, for a detector as data."""
+    ((kind, fields),) = detector.items()
+    if kind != "phi":
+        return int(fields["after" if kind == "told" else "timeout"])
+    deviation = max(fields["every"] / 4, fields["least"])
+    return int(fields["pause"] + round((fields["means"] * fields["every"] + fields["deviations"] * deviation) / 1e9))
 
 
 def detector_and_heartbeat(detector: Any, heartbeat: Duration | None) -> tuple[dict[str, Any], int]:

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import ClassVar, Unpack
+from typing import Any, ClassVar, Unpack
 
 from .. import units
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ..cluster.hardware import stated
 from ..cluster.options import ClusterOptions
 from ..units import Duration
-from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
+from ._limits import allow_recovery, identical, limited_names, narrow
 from ._words.heartbeats import WORDS
 from .detection import DetectingCluster
 from .detectors import Detector, PerfectDetector, Phi, Timeout, detection_ns, detector_and_heartbeat
@@ -99,7 +98,7 @@ class Heartbeats(DetectingCluster):
         mutant_scenarios=MUTANT_SCENARIOS,
         words=WORDS,
     )
-    _kept = ("_is_told",)
+    _kept = ("_config", "_is_told")
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -122,14 +121,14 @@ class Heartbeats(DetectingCluster):
         detector = Phi() if detector is None else detector
         data, interval = detector_and_heartbeat(detector, heartbeat)
         self._is_told = isinstance(detector, PerfectDetector)
-        config = {"peers": names, "detector": data, "every": interval, "mutant": mutant}
-        super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)
-        silence = detection_ns(
-            replace(detector, heartbeat=units.seconds(interval)) if isinstance(detector, Phi) else detector
-        )
+        self._config: dict[str, Any] = {"peers": names, "detector": data, "every": interval, "mutant": mutant}
+        super().__init__(identical(names, {"heartbeats": {"config": self._config}}), **options)
+
+    def _fit_tolerance(self) -> None:
+        interval, silence = self._config["every"], detection_ns(self._config["detector"])
         allow_recovery(self, 20 * interval + 2 * silence)
         # Estimate how many pairs falsely suspect each other at a time: all heartbeats within the timeout are lost.
-        mistaken = len(names) ** 2 * loss_of(stated(options, "network")) ** max((silence - 1) // interval, 1)
+        mistaken = len(self._config["peers"]) ** 2 * (self._network_loss or 0.0) ** max((silence - 1) // interval, 1)
         if not self._is_told and mistaken > 0.5:
             narrow(self, idle=())
 

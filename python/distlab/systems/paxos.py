@@ -165,7 +165,10 @@ class Paxos(LeaderCluster):
         }
         self._client_config = client_config(names, timeout, read_mode="log", register=False)
         super().__init__(identical(names, self._server_data()), **options)
-        allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
+
+    def _fit_tolerance(self) -> None:
+        election, retry = self._server_config["election_timeout"], self._client_config["retry"]
+        allow_recovery(self, 30 * (election["max"] + retry["max"]))
 
     def _stored_options(self) -> dict[str, Any]:
         return {"quorums": list(self.quorums)}  # a new phase 1 quorum must intersect the old phase 2 quorums

@@ -144,7 +144,6 @@ class Pbft(StoreCluster):
     )
     _roles = ("primary",)
     _kept = ("_client_config", "_read_only_optimization", "_servers")
-    _read_only_optimization: bool = False
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         heals="60s",
@@ -197,13 +196,15 @@ class Pbft(StoreCluster):
         self._servers, self._client_config = list(names), config
         self._read_only_optimization = units.flag(read_only_optimization, "read_only_optimization")
         Cluster.__init__(self, {name: {"pbft": {"server": {"config": config}}} for name in names}, **options)
+
+    def _fit_tolerance(self) -> None:
         # A quorum may now need every correct replica, so each lost message can cost a timeout.
-        if equivocation is not None:
+        if self._is_built_faulty():
             self.tolerance = replace(self.tolerance, heals="10min", alike=(), liars=False)
-        elif self.quorum > count - faulty:
+        elif self.quorum > len(self._servers) - self.faulty:
             self.tolerance = replace(self.tolerance, heals="10min", liars=False)
         if not self.tolerance.liars:
-            allow_recovery(self, 1_200 * units.positive(timeout, "timeout"))
+            allow_recovery(self, 1_200 * self._client_config["timeout"])
 
     def _is_built_faulty(self) -> bool:
         return bool(self._client_config.get("two_faced"))

@@ -13,12 +13,11 @@ from .._support._rules import Rules, not_with
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
-from ..cluster.hardware import stated
 from ..cluster.options import ClusterOptions
 from ..cluster.replay.journal import journaled
 from ..errors import ParameterError
 from ..units import Duration
-from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
+from ._limits import allow_recovery, identical, limited_names, narrow
 from ._words.swim import WORDS
 from .detection import DetectingCluster
 
@@ -190,11 +189,10 @@ class Swim(DetectingCluster):
             "mutant": mutant,
         }
         super().__init__(identical(names, {"swim": {"config": self._config}}), **options)
-        self._fit_tolerance(loss_of(stated(options, "network")))
 
-    def _fit_tolerance(self, loss: float) -> None:
+    def _fit_tolerance(self) -> None:
         """Adapt the tolerance to the protocol period, and to a network with permanent message loss."""
-        config, count = self._config, len(self._config["members"])
+        config, count, loss = self._config, len(self._config["members"]), self._network_loss or 0.0
         allow_recovery(self, config["period"] * (3 * config["revive"] * (config["patience"] + 1) + count))
         # A probe fails if the direct path (two messages) and each indirect path (four messages) all lose one.
         failing = (1 - (1 - loss) ** 2) * (1 - (1 - loss) ** 4) ** min(config["helpers"], max(count - 2, 0))

@@ -330,8 +330,7 @@ class Tcp(Cluster):
         load={"rate": 4.0},  # request rate appended to the default programs; custom programs get none
     )
     _kept = ("_has_default_programs", "_settings")
-    _settings: Mapping[str, Any] | None = None  # a copy of the hosts' configuration, which a crashed host lacks
-    _has_default_programs = False
+    _settings: Any  # the hosts' configuration, which a crashed host lacks; None if it was not recorded
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
 
     def __init__(
@@ -389,13 +388,15 @@ class Tcp(Cluster):
         options.setdefault("trace", self._traits.default_trace)
         first = _initial_sequence_numbers(isn)
         hosts = {name: {"tcp": {"host": {"config": {**config, "isn": first[name]}}}} for name in steps}
+        self._has_default_programs, self._settings = a is None, config
         super().__init__(hosts, **options)
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
         self._journal.calls.clear()  # the programs belong to the constructor, not to the journal
-        self._has_default_programs, self._settings = a is None, config
-        _fit_tolerance(self, config)
+
+    def _fit_tolerance(self) -> None:
+        _fit_tolerance(self, self._settings)
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Append a second connection to the default programs, which end before most faults begin."""
@@ -493,7 +494,7 @@ class Tcp(Cluster):
             units.exact_choice(host, "host", ("a", "b")),
             units.choice(per, "per", ("change", "round")) == "round",
         )
-        config = self._settings or self._host_config()
+        config = self._settings
         if config is None or config["congestion"] == "none":
             raise ParameterError("congestion", "none", "'tahoe', 'reno' or 'newreno', to have a congestion window")
         trace = self._recorded("congestion windows", "full", refuse=Gap.LEVEL | Gap.DROPPED)

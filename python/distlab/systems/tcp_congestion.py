@@ -127,7 +127,7 @@ class _History:
         latest = {it.round: it for it in self.changes}
         found: list[_Change] = []
         for number, start in enumerate(self.starts, 1):
-            if known := latest.get(number, found[-1] if found else None):  # saves of version 0.2 recorded no windows
+            if known := latest.get(number, found[-1] if found else None):  # None if no window was recorded
                 window = int(known.threshold) if known.phase == "fast recovery" else known.window
                 found.append(known._replace(time=start, round=number, window=window))
         return found

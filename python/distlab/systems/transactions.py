@@ -334,9 +334,11 @@ class Transactions(Cluster):
             },
             **options,
         )
-        if timeout is None:
+
+    def _fit_tolerance(self) -> None:
+        if self._config["retry"] is None:
             self.tolerance = without_retries(self.tolerance)
-        if tries != 1:
+        if self._config["attempts"] != 1:
             self.tolerance = replace(self.tolerance, heals="5min")  # a backlog drains slowly, between backoffs
             allow_recovery(self, 7 * 2**12 * self._config["backoff"]["max"])  # a backoff doubles up to 12 times
 
@@ -355,17 +357,7 @@ class Transactions(Cluster):
 
     _kept = ("_config",)
 
-    @classmethod
-    def _is_saved(cls, cluster: Cluster) -> bool:
-        return any(cluster.status(name).get("part") == "server" for name in cluster._world.names)
-
     def _restore(self) -> None:
-        if "_config" not in vars(self):  # files of version 0.1.0 lack it: read it from a node that was up
-            states = [state for name in self._world.names if (state := self._world.state(name)[0]) is not None]
-            if not states:
-                raise ParameterError("source", self._world.names, "a cluster that was saved with a node that was up")
-            (node,) = states[0]["concurrency_control"].values()
-            self._config = node["config"]
         self._servers = list(self._config["servers"])
 
     def _consistency_model(self) -> str | None:
@@ -380,7 +372,7 @@ class Transactions(Cluster):
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history, without the unknown writes that no committed transaction can have read yet.
 
-        They make no difference to a checker, and files of released versions open with the history that they had.
+        They make no difference to a checker.
         """
         raw = self._world.history()
         last_commit = raw["replied_index"][raw["outcome"] == OK].max(initial=-1)
@@ -742,7 +734,7 @@ def contention(
     rows = []
     for name, options in compared.items():
         for skew in exponents:
-            chosen = {"tries": None, **options}
+            chosen: dict[str, Any] = {"tries": None, **options}
             cluster = Transactions(
                 nodes,
                 **chosen,

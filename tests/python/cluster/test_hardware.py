@@ -50,10 +50,6 @@ def test_copies_keep_the_hardware(name, copy):
     assert other.fingerprint == cluster.fingerprint
 
 
-def test_a_cluster_without_hardware_saves_no_new_key():
-    assert "hardware" not in repr(dl.System({"db": dl.Raft(3)})._notes())
-
-
 def test_a_server_that_joins_pays_and_its_guest_does_not():
     site = dl.System({"web": pool(backend="db"), "db": dl.Chain(2)}, **DATACENTER)
     site["web"].add_server("extra")

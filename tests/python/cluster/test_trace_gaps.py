@@ -241,6 +241,7 @@ PACKAGE = Path(dl.__file__).parent
 DIRECT_READERS = {
     "cluster/observed.py": "the mechanism",
     "cluster/interface.py": "the mechanism",
+    "_compat/migrations/clusters.py": "adds the starts that it finds to those of the timeline",
     "systems/joined/world.py": "selects the rows of a part for the mechanism",
     "cluster/base.py": "attaches the trace to a violation, and counts the rows of each step of a replay",
     "errors/runs.py": "a violation holds a trace",

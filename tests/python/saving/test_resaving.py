@@ -1,17 +1,16 @@
 """Tests of saving again: over an existing file, across versions, and with all attributes of user objects."""
 
-import importlib.util
 import pickle
 import subprocess
 import sys
 from dataclasses import dataclass
-from types import FunctionType
 
 import pytest
 
 import distlab as dl
 from distlab._compat._saved import sealed
 from support.paths import RELEASES
+from support.released import code_of, module_of
 from support.system import disk_full_at
 
 RELEASED = sorted(RELEASES.glob("*/files/saves/*.distlab"))
@@ -19,16 +18,10 @@ RELEASED = sorted(RELEASES.glob("*/files/saves/*.distlab"))
 
 @pytest.mark.parametrize("path", RELEASED, ids=lambda path: path.stem)
 def test_clusters_of_released_versions_are_saved_again(path, monkeypatch):
-    spec = importlib.util.spec_from_file_location(
-        "mine", path.parents[2] / "mine.py"
-    )  # each release has its own module
-    mine = importlib.util.module_from_spec(spec)
-    monkeypatch.setitem(sys.modules, "mine", mine)
-    spec.loader.exec_module(mine)
-    own = [it for it in vars(mine).values() if isinstance(it, type | FunctionType) and it.__module__ == "mine"]
+    own = code_of(module_of(path.parents[2], "mine", monkeypatch))
     opened = dl.load(path, nodes=own)
     again = dl.load(opened.save(), nodes=own)
-    if "by-hand" not in path.stem:
+    if not opened.manual:
         for it in (opened, again):
             it.run_for("1s")
     assert again.fingerprint == opened.fingerprint

@@ -5,6 +5,6 @@ steps. They are imported only when old data is opened, and may import any part o
 which ``import distlab`` needs, since ``pickle.load`` looks for a class before any reader runs.
 """
 
-from ._steps import Parts, is_old, step, upgrade, version_of
+from ._steps import Parts, is_old, is_up_to, set_plain_state, step, upgrade, upgrade_cluster, version_of
 
-__all__ = ["Parts", "is_old", "step", "upgrade", "version_of"]
+__all__ = ["Parts", "is_old", "is_up_to", "set_plain_state", "step", "upgrade", "upgrade_cluster", "version_of"]

@@ -8,7 +8,7 @@ from functools import cache
 from importlib import import_module
 from typing import Any, NamedTuple
 
-__all__ = ["Parts", "is_old", "step", "upgrade", "version_of"]
+__all__ = ["Parts", "is_old", "is_up_to", "set_plain_state", "step", "upgrade", "upgrade_cluster", "version_of"]
 
 Parts = dict[str, Any]
 """The fields of a stored value, by name."""
@@ -53,11 +53,30 @@ def upgrade(kind: str, version: str, parts: Parts) -> Parts:
     return upgraded
 
 
+def upgrade_cluster(saved: bytes, world: object, notes: Parts | None) -> Parts:
+    """Return the attributes that a file has besides its world, as this version would store them."""
+    version = version_of(saved)
+    context = {"world": world, "version": version}
+    parts = upgrade("cluster", version, {**(notes or {}), **context})
+    parts = upgrade("fault models", version, parts)  # last, since today's code derives them from the attributes
+    return {name: part for name, part in parts.items() if name not in context}
+
+
+def set_plain_state(value: object, state: Parts) -> None:
+    """Serve as ``__setstate__`` of a class that 0.1.0 pickled without a header. Later pickles never call it."""
+    vars(value).update(upgrade(type(value).__name__, "0.1.0", state))
+
+
 def version_of(saved: bytes) -> str:
     """Return the version that has written a saved cluster or value."""
     if saved.startswith(b"distlab world\n"):
         return "0.1.0"
     return saved[: saved.find(b"\n")].decode(errors="replace").rpartition(" ")[2]
+
+
+def is_up_to(version: str, last_version: str) -> bool:
+    """Return whether a version is ``last_version`` or an earlier one."""
+    return _numbers(version) <= _numbers(last_version)
 
 
 def is_old(version: str) -> bool:

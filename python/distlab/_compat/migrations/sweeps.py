@@ -38,6 +38,7 @@ _OLD_PARAMETERS = {
 _DETECTOR = "distlab.systems.detectors.PerfectDetector"
 _HEARTBEAT_DETECTORS = {"distlab.systems.detectors.Phi", "distlab.systems.detectors.Timeout"}
 _QUORUM = "distlab.systems.dynamo.quorum.Quorum"
+_MAP_REDUCE_HARDWARE = "distlab.mapreduce.hardware.Hardware"
 
 _NO_STEADY_STATE, _UNKNOWN_CAUSE = "no steady state", "the cause was not recorded"
 
@@ -119,6 +120,8 @@ def _old_parts(parts_of: _PartsOf, value: Any) -> Sequence[Any]:
     classes = set(map(name_of, type(value).__mro__)) if isinstance(value, Savable) else set()
     if classes & _HEARTBEAT_DETECTORS:
         return [*parts[:-1], _renamed(parts[-1], {present: old for old, present in RENAMED_FIELDS.items()})]
+    if _MAP_REDUCE_HARDWARE in classes:
+        return [*parts[:-1], {"_options": _renamed(value, {"nodes": "machines"})}]
     if _QUORUM in classes:
         return [*parts[:-1], {name: field for name, field in parts[-1].items() if field is not None}]
     return parts

@@ -201,8 +201,6 @@ class FaultCaveats(ClusterInterface):
 
     def _may_mean(self, given: str, logged: str) -> bool:
         """Return whether a subject may stand for one in the log, which has nodes in place of roles and regions."""
-        if given == "partition or isolation":  # as versions up to 0.7.0 saved both
-            return logged.startswith(HEALED)
         kind, _, target = given.partition(" of ")
         return given == logged or (kind.split()[0] == logged.split()[0] and not self._world.has_node(target))
 

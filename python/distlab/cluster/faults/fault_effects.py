@@ -82,12 +82,12 @@ class FaultEffects(FaultCaveats, WarningScope):
     """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
 
     _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_warned")
-    # The next three are None in a cluster that an older version has saved.
+    # The next three are None if they were not recorded.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
     _disk_options: tuple[str, ...] | None = None  # the options of the disk that differ from their defaults
+    _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _has_instant_disk: bool = False  # whether the user has given its nodes in Python a Disk that searches leave instant
     _has_hardware: bool = False  # whether it has hardware=, so that its clients are free
-    _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
 
     def _note_settings(self, settings: Mapping[str, Any]) -> None:
@@ -105,8 +105,8 @@ class FaultEffects(FaultCaveats, WarningScope):
 
     @property
     def _may_charge_clients(self) -> bool:
-        """Whether any node has a service time, which may then apply to clients too."""
-        return bool(self._served_nodes or cast("FaultEffects", self._whole)._served_nodes)
+        """Whether any node may have a service time, which may then apply to clients too."""
+        return any(owner._served_nodes != frozenset() for owner in (self, cast("FaultEffects", self._whole)))
 
     @property
     def _has_disk_speed(self) -> bool:

@@ -273,7 +273,7 @@ def _average(quantity: str, integral: NDArray[Any], seconds: Any) -> NDArray[np.
 
 
 def _not_recorded(since_ns: int) -> str:
-    return f"the load before {units.seconds(since_ns):g} s is missing, because an older version saved the cluster then"
+    return f"the load before {units.seconds(since_ns):g} s was not recorded"
 
 
 def _rows_of(nodes: Sequence[str], names: Sequence[str]) -> list[int]:

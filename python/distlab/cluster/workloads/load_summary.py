@@ -12,7 +12,7 @@ import numpy as np
 
 from ... import units
 from ..._support._caveats import Caveat, RunResult, reported
-from ..._support._latency_caveats import FEW, OVERDUE_MEDIANS, bound_caveat, failure_caveat
+from ..._support._latency_caveats import FEW, OVERDUE_MEDIANS
 from ..._support._steady_state import MIN_CHANGE, MIN_SAMPLES
 from ..._support._tables import table_row
 from ...checkers._settling import AMBIGUOUS, MAY_INCLUDE_WARM_UP, unsteady_caveat
@@ -20,7 +20,6 @@ from ...checkers.records import Latency, table
 from ...errors import OutOfMemory, ParameterError, WarningScope
 from ...errors.guesses import missing_attribute
 from .breakdown import Breakdown, Explain, caveats_of, cells_of
-from .run_caveats import outage_caveat
 
 __all__ = ["LoadSummary"]
 
@@ -196,8 +195,6 @@ class LoadSummary(RunResult, dict[str, float]):
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
         summary = super()._made_of(parts)
         summary._has_parts = summary._breakdown is not None
-        if caveats := tuple(_caveats_of_flags(vars(summary), dict(dict.items(summary)))):
-            summary._caveats, summary._scope = caveats, WarningScope()
         return summary
 
     if not TYPE_CHECKING:
@@ -308,7 +305,7 @@ def summarize(
     start_ns = round(start * units.SECOND) if math.isfinite(start) and not reason else None
     steady_counts = {} if start_ns is None else recount(start_ns, start_ns)
     summary._caveats += (*of_run(outcomes, begin_ns, until_ns), *latency.caveats)
-    summary._caveats += tuple(_of_availability(summary, latency, has_faults=bool(changes)))
+    summary._caveats += tuple(_of_availability(summary, latency, has_faults=changes != ()))
     if lacks_faults:
         summary._lacks_faults = True
     if reason:
@@ -321,12 +318,13 @@ def summarize(
         summary._steady.update(steady_counts)
         steady._settled = latency._settled
         summary._steady._caveats += (*of_run(later, start_ns, until_ns), *steady.caveats)
-        summary._steady._caveats += tuple(_of_availability(summary._steady, steady, has_faults=bool(changes)))
+        summary._steady._caveats += tuple(_of_availability(summary._steady, steady, has_faults=changes != ()))
         if latency._differs_from(steady):
             summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
     if loop_end_ns is not None and not reason and len(latency) >= MIN_SAMPLES:
         start_ns = round(max(start * units.SECOND, begin_ns))
-        rate = _loop_throughput(outcomes, start_ns, min(loop_end_ns, until_ns), changes or ())
+        faults = (0.0,) if changes is None else changes  # an unknown one may have come at any time
+        rate = _loop_throughput(outcomes, start_ns, min(loop_end_ns, until_ns), faults)
         _correct_steady_throughput(summary, rate)
     if is_ambiguous and not summary._steady_remark:
         summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
@@ -388,21 +386,6 @@ def _of_availability(summary: LoadSummary, latency: Latency, *, has_faults: bool
 def _late_end(end: float, kind: str = LATE_FAILURES) -> Caveat:
     text = f"the throughput counts the time until the last of them, at {units.duration_text(end)}; use summary(end=)"
     return Caveat(kind, ("throughput",), text)
-
-
-def _caveats_of_flags(flags: dict[str, Any], entries: Mapping[str, float]) -> Iterator[Caveat]:
-    """Remove the flags that versions up to 0.7.0 saved, and yield the caveats that they stand for."""
-    if end := flags.pop("_late_end", 0):
-        yield _late_end(end)
-    if outage := flags.pop("_hidden_outage", 0):
-        yield outage_caveat(outage)
-    if figures := flags.pop("_lower_bounds", ()):
-        yield bound_caveat(figures, entries["unanswered"], entries["requests"])
-    if flags.pop("_mean_of_successes", 0):
-        failures = entries["failed"] + entries["unknown"]
-        yield failure_caveat(("mean",), failures, failures + entries["ok"])
-    if flags.get("_steady_remark", "").startswith(prefix := "No steady state: "):
-        yield unsteady_caveat(("latency",), flags.pop("_steady_remark").removeprefix(prefix).removesuffix("."))
 
 
 def _window(

@@ -155,8 +155,8 @@ def _read(whole: Cluster, trace: Trace, begin_ns: int, end_ns: int, earlier_rows
     has_responses = trace.columns["kinds"].index("reply") in trace.columns["kind"][first:last]
     if (has_responses and not records) or any(step.marks is None and step.time >= begin_ns for step in records):
         problem = (
-            "the trace does not say which operations these steps have served. Real processes and versions up to 0.7.0 "
-            'do not record that, and very large batches evict it; simulate the run with trace="full"'
+            "the trace does not say which operations these steps have served. Real processes do not record that, "
+            'a loaded file may lack it, and very large batches evict it; simulate the run with trace="full"'
         )
         raise ParameterError("cluster", whole, "a simulated cluster with a full trace", problem)
     return Causes(trace, records, whole, rows[0])

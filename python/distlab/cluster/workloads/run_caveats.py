@@ -61,7 +61,7 @@ def _all_caveats(
     found += _timeouts_without_fault(cluster, workload, outcomes, begin_ns, until_ns)
     found += [*cluster._read_caveats(begin_ns, until_ns), *cluster._zone_caveats(outcomes)]
     if "closed" in workload["arrivals"]:
-        has_faults = cluster._whole._world.fault_log() != []
+        has_faults = cluster._whole._view.known_faults() != []
         if outage := _hidden_outage(outcomes, begin_ns, until_ns, has_faults=has_faults):
             found.append(outage_caveat(outage))
     return found
@@ -148,9 +148,9 @@ def _short_timeout(
     cluster: Cluster, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
 ) -> Iterator[Caveat]:
     """Yield a caveat if nearly all requests outlast their client's timeout without a fault, as on a slow network."""
-    if not (timeout_ns := cluster._client_timeout_ns()):
+    if not (timeout_ns := cluster._client_timeout_ns()) or (faults := cluster._whole._view.known_faults()) is None:
         return
-    first_fault_ns = min((time for time, _ in cluster._whole._world.fault_log() or ()), default=cluster._world.now)
+    first_fault_ns = min((time for time, _ in faults), default=cluster._world.now)
     called, replied = outcomes["called_ns"], outcomes["replied_ns"]
     latencies = (replied - called)[(outcomes["outcome"] == 0) & (replied >= 0) & (replied <= first_fault_ns)]
     if len(latencies) >= MIN_SAMPLES and np.mean(latencies > timeout_ns) > MOST_TIME_OUT:
@@ -180,10 +180,10 @@ def _timeouts_without_fault(
     cluster: Cluster, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
 ) -> Iterator[Caveat]:
     """Yield a caveat if servers often give up on each other although none has failed or is overloaded."""
-    if (count := _count_timeouts(cluster)) <= FEW:
+    if (count := _count_timeouts(cluster)) <= FEW or (faults := cluster._whole._view.known_faults()) is None:
         return
     calm_until_ns = min(workload["until"] or cluster._world.now, cluster._world.now)
-    if faults := cluster._whole._world.fault_log():  # only the trace tells which timeouts came before the first
+    if faults:  # only the trace tells which timeouts came before the first
         calm_until_ns, trace = min(calm_until_ns, faults[0][0]), cluster._world.trace()
         labels = np.flatnonzero(np.isin(trace["labels"], cluster._traits.timeout_notes))
         count = min(count, int((np.isin(trace["label"], labels) & (trace["time_ns"] < faults[0][0])).sum()))

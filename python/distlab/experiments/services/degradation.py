@@ -153,10 +153,10 @@ def _waiting_nodes(cluster: Cluster) -> set[str]:
     if cluster._traits.forks_by_replay or not (own := view.python_nodes()):
         return set()
     ops, names = view.outcomes(), view.names
-    if not (is_open := ops["replied_ns"] < 0).any():
+    if not (is_open := ops["replied_ns"] < 0).any() or (faults := view.known_faults()) is None:
         return set()
     latest = {names[node]: at for node, at in zip(ops["node"][is_open], ops["called_ns"][is_open], strict=True)}
-    restarts = {fault["recover"]["node"]: at for at, fault in view.fault_log() or () if "recover" in fault}
+    restarts = {fault["recover"]["node"]: at for at, fault in faults if "recover" in fault}
     return {node for node, at in latest.items() if node in own and at >= restarts.get(node, 0)}
 
 

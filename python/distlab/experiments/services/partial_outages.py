@@ -83,7 +83,8 @@ def _suspects(cluster: Cluster, ops: Mapping[str, Any], healed: int) -> list[str
     is_pair = is_ok[:-1] & is_ok[1:] & (nodes[:-1] != nodes[1:])
     working = set(nodes[is_ok & is_later].tolist())
     stopped = set(nodes[:-1][is_pair].tolist()).union(nodes[1:][is_pair].tolist()) - working
-    first_fault = min((time_ns for time_ns, _ in view.fault_log() or ()), default=0)
+    faults = view.known_faults()  # if they are unknown, any request may have failed before the first
+    first_fault = view.now_ns if faults is None else min((time_ns for time_ns, _ in faults), default=0)
     if not (~is_ok & (ops["replied_ns"] >= 0) & (ops["replied_ns"] < first_fault)).any():
         stopped = set(nodes.tolist()) - working
         if not is_later.any():  # the fault model's own requests end with the faults, so the last responses tell
@@ -186,8 +187,6 @@ class _Outage:
                 + ", unlike those of other nodes, and unlike in a run without faults"
                 * (not is_stated),
             )
-
-
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
         return sent_since(cluster._part_named(self.part), since_ns)

@@ -91,7 +91,7 @@ class Run:
     @classmethod
     def of_faults(cls, cluster: Cluster) -> Run:
         """Read the faults of a cluster, which it logs at every trace level. Nodes have no roles."""
-        if (log := cluster._view.fault_log()) is None:  # an earlier version has saved it with a part of its trace
+        if (log := cluster._view.fault_log()) is None:
             return replace(cls.of(cluster.trace), caveat=UNKNOWN_FAULTS)
         names = cluster._view.names
         events = [_Event(0.0, "start", {"node": name}) for name in names]
@@ -154,7 +154,7 @@ def fault_starts(cluster: Cluster) -> list[float]:
 class _Rows:
     """Merges the simulator's timeline with the rows of the trace, which stand in where it has no entries.
 
-    Traces of earlier versions and plain columns have only rows, and some nodes announce their roles only in notes.
+    Plain columns and traces without a timeline have only rows, and some nodes announce their roles only in notes.
     """
 
     def __init__(self, columns: Mapping[str, Any], timeline: Timeline, dropped: int) -> None:

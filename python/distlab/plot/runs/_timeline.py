@@ -56,7 +56,7 @@ def timeline(
     A leader's bar has its term. A grey tint marks an isolated node, a red one a cut link, and a diamond an instant. A
     strip above all rows is loss, duplication or delay on all links. In a dotted area, the trace was off or cleared.
     From about 50 rows on, solid colours replace hatching. A client has a row only if a fault hits it or ``nodes`` lists
-    it. Files of earlier versions lack the roles of Python nodes and the sides of partitions.
+    it. Plain columns, and traces that have only rows, lack the roles of Python nodes and the sides of partitions.
 
     Parameters
     ----------

@@ -1,7 +1,7 @@
 """Reads rows of a full trace into steps and messages, with their causes.
 
 The simulator records each call of a handler (``sim/recorders/steps.rs``), which makes the causes exact. Rows without
-such a record, as in older saves and live runs, join the step that their ``cause`` names, or their node's last one.
+such a record, as in live runs, join the step that their ``cause`` names, or their node's last one.
 """
 
 from __future__ import annotations

@@ -67,8 +67,8 @@ def sequence(
     states that other operations may have set. The caption states the crashes and pauses of nodes that are not drawn.
 
     The effects of your own handlers serve the operations of their input. Where a handler batches or resumes other work,
-    it must say so with ``cx.serving``, or that work's wait is "unattributed". Live runs, a trace alone and the files of
-    earlier versions have no such record. They show the chain of causes from the request to the response, and the
+    it must say so with ``cx.serving``, or that work's wait is "unattributed". Live runs and a trace alone have no such
+    record, and a loaded file may lack it. They show the chain of causes from the request to the response, and the
     request's effects while no other operation is open.
 
     Arrows on one thin stem are sent in one step. A text without room becomes a footnote. The diagram scales with

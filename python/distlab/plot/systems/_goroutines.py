@@ -195,7 +195,7 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     given.instance(Interleaving, found, "found")
     title = given.optional_text(title, "title")
     steps = found.steps[:_MAX_STEPS]
-    _, functions, *output = found._described  # earlier versions saved no output
+    _, functions, output = found._described
     rows = {number: row for row, number in enumerate(sorted({it.goroutine for it in steps}))}
     ax = given.axes(ax, (min(1.4 + 0.75 * max(len(steps), 3), 13), 1.0 + 0.5 * max(len(rows), 1)))
     for column, step in enumerate(steps):
@@ -211,7 +211,7 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     ax.tick_params(length=0)
     if len(found) > len(steps):
         style.caption(ax, f"the first {len(steps)} of {len(found):,} steps")
-    elif printed := textwrap.shorten("".join(output), 60):
+    elif printed := textwrap.shorten(output, 60):
         style.caption(ax, f"output: {printed}")
     if not steps:
         nothing_to_draw(ax, "This interleaving has no steps: the program shares nothing between goroutines.")

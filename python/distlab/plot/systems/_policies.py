@@ -115,7 +115,7 @@ def _seeds_text(found: PolicyComparison | TraceComparison) -> str | None:
 
 def _mark_uncertainty(ax: Axes, found: PolicyComparison, name: str, quantity: str, colour: str) -> None:
     """Draw the intervals of a policy's steady points, and cross out the others."""
-    if not found.intervals:  # an older pickle
+    if found.intervals is None or found.is_steady is None:
         return
     steady, scale = found.is_steady[name], 100 if quantity == "failed" else 1
     draw_intervals(ax, found.utilization[steady], scale * found.intervals[quantity][name][steady], colour)

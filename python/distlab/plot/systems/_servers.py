@@ -42,7 +42,7 @@ class ServerCounts:
         rows = self._logs.pool._rows(balancer, "sizes") / [units.SECOND, 1, 1, 1]
         if len(rows) and not rows[0, 0]:
             return np.asarray(rows)
-        # The balancer was wiped, or an earlier version has saved it.
+        # The start of its log was wiped, or was not recorded.
         members = rows[0, 1] if len(rows) else sum(map(bool, self._logs.settings.weights.values()))
         return np.vstack([[0, members, 0, 0], rows])
 

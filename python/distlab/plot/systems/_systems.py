@@ -201,7 +201,7 @@ def draw_commitment(picture: Picture, cluster: Any) -> Axes:
 
 
 def _noted_decisions(picture: Picture, cluster: Any) -> Past:
-    """Derive the phases from all notes of the trace, if states are missing, as in the saves of earlier versions."""
+    """Derive the phases from all notes of the trace, for a run whose states were not recorded."""
     doubts = cluster.in_doubt_intervals()
     columns = (doubts[it].tolist() for it in ("node", "start", "end"))
     waits = _of_periods(

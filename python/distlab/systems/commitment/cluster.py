@@ -219,7 +219,9 @@ class AtomicCommit(Cluster):
         coordinator = {"tc": {self._protocol: {"coordinator": {"config": dict(config)}}}}
         others = {name: {self._protocol: {"participant": {"config": dict(config)}}} for name in names}
         super().__init__({**coordinator, **others}, **options)
-        if timeout is None:
+
+    def _fit_tolerance(self) -> None:
+        if self._client_config["retry"] is None:
             self.tolerance = without_retries(self.tolerance)
 
     def _start_fault_workload(self, start: float, until: float) -> None:
@@ -281,26 +283,8 @@ class AtomicCommit(Cluster):
 
     _kept = ("_client_config",)
 
-    @classmethod
-    def _is_saved(cls, cluster: Cluster) -> bool:
-        """Return whether a loaded cluster runs this class's protocol."""
-        if "tc" not in cluster._world.names or cluster._world.status("tc").get("role") != "coordinator":
-            return False
-        _, disk = cluster._world.state("tc")
-        return cls._protocol in disk
-
     def _restore(self) -> None:
-        if "_client_config" in vars(self):
-            self._participants = self._client_config["participants"]
-            return
-        # A file of version 0.1.0 has no client configuration, so derive it from the nodes.
-        roles = {name: self._world.status(name).get("role") for name in self._world.names}
-        self._participants = [name for name, role in roles.items() if role == "participant"]
-        self._client_config = {"coordinator": "tc", "participants": self._participants}
-        for name in self.clients:
-            state = self._live(name)
-            if state is not None:
-                self._client_config = {**state["config"]}
+        self._participants = self._client_config["participants"]
 
     # -- clients --------------------------------------------------------------------------------------
 

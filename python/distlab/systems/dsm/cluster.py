@@ -252,7 +252,9 @@ class Dsm(Cluster):
         node = {"shared_memory": {"config": self._config, "initial": self._initial_content(initial)}}
         super().__init__({f"m{it}": node for it in range(count)}, **options)
         self._exempt_from_service(stated(options, "service"), AT_ONCE)
-        if timeout is None:  # a lost message is never sent again
+
+    def _fit_tolerance(self) -> None:
+        if not self._config["retry"]:  # a lost message is never sent again
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:

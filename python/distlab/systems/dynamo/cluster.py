@@ -292,7 +292,6 @@ class Dynamo(ClientCluster):
         _check_size(self._client_config, len(names), compares=anti_entropy is not None)
         self._servers, self._members, self._changes = list(names), list(names), []
         Cluster.__init__(self, identical(names, self._server_data()), **options)
-        self._fit_tolerance()
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
         is_timed = self._client_config["versions"] == "timestamp"

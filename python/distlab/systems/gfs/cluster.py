@@ -217,7 +217,7 @@ class Gfs(Cluster):
     _instant: ClassVar[tuple[str, ...]] = ("allocate", "store", "replicate", "receive", "damage", "promote")
     _kept: ClassVar[tuple[str, ...]] = ("_config", "_racks", "_recorded_so_far", "_servers", "_uses_shadows")
     _recorded_so_far = 0
-    _uses_shadows = False  # whether clients send the lookups of reads to shadows too
+    _uses_shadows: bool  # whether clients send the lookups of reads to shadows too
     mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
@@ -290,6 +290,8 @@ class Gfs(Cluster):
         states |= dict.fromkeys(masters[1:], master) | self._other_nodes()
         super().__init__(states, **options)
         self._exempt_from_service(stated(options, "service"), self._instant)
+
+    def _fit_tolerance(self) -> None:
         if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
             self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, MAX_RECOVERY_NS)))
 

@@ -144,7 +144,7 @@ class System(Cluster):
     _callees: dict[str, tuple[str, ...]]  # the parts that each part may call
     _sites: Mapping[str, int] | None = None  # the regions that the network gives by name
     _hop_seconds: dict[str, float]  # the mean time of one message to each part
-    _network_delays: tuple[float, Mapping[str, Any] | None] | None = None  # the mean latency in ns, and the places
+    _network_delays: tuple[float, Mapping[str, Any] | None] | None  # mean latency in ns, and places; None if unknown
     _network_duplicates: bool
     _propagate: tuple[str, ...] = ()
     _part_faults: tuple[tuple[float, Any, list[Any]], ...] = ()  # time, fault that names a part, and its expansion

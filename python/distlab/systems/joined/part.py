@@ -262,7 +262,7 @@ class Part(_Base):
 
     def _part_notes(self) -> dict[str, Any]:
         """Return the data that is saved for this part."""
-        return self._saved_values() | ({"tolerance": self.tolerance} if "tolerance" in vars(self) else {})
+        return self._saved_values()
 
     def _load_part_notes(self, notes: Mapping[str, Any]) -> None:
         self._refuse_later(notes)
@@ -292,7 +292,7 @@ class Part(_Base):
     def _sent_by_kind(self) -> Mapping[str, int]:
         if self._system._world.metrics(self._part_index) is not None:
             return super()._sent_by_kind()
-        what = "the message counts of a part that version 0.5.0 has saved"
+        what = "the message counts of a part that has no counters of its own"
         return self._traced_kinds(self._recorded(what, "full", refuse=Gap.LEVEL | Gap.DROPPED))
 
     def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:

@@ -114,7 +114,7 @@ class Stalls:
         return stalls[::-1]
 
     def _delay(self, sender: str, receiver: str, time: int) -> float:
-        """Return the mean delay of a message; 0 for a call at a node, and if an earlier version has saved the run."""
+        """Return the mean delay of a message; 0 for a call at a node, and if the latency was not recorded."""
         sender, receiver = self._hosts[sender], self._hosts[receiver]
         if sender == receiver or (network := self._system._network_delays) is None:
             return 0

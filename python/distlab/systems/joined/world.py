@@ -179,7 +179,7 @@ class PartWorld:
         """Return the counters of the part's nodes, and of the clients through which other parts call it."""
         if (own := self._whole.metrics(self._index)) is not None:
             return own
-        text = "version 0.5.0 saved no counters for a part, so all but calls are those of the whole system"
+        text = "the counters of this part were not recorded, so all but calls are those of the whole system"
         reported(None, [Caveat("unknown counters", ("metrics",), text)])
         return self._whole.metrics() | {"calls": self._whole.op_count(self._index)}
 

@@ -29,7 +29,8 @@ def warm_time(pool: Measured) -> float:
     settings = pool._settings
     if settings.cache is None or pool._is_warmed or pool._world.op_count() < MIN_SAMPLES:
         return -math.inf
-    conditions = (settings, len(pool._world.fault_log() or ()))  # a wipe deletes logs
+    faults = pool._world.fault_log()  # a wipe deletes logs, and without this record any event may have been one
+    conditions = (settings, pool._world.events if faults is None else len(faults))
     # It is taken away while it changes, so that Ctrl+C leaves nothing that is half read.
     filling, pool._filling = pool._filling, None
     if filling is None or filling.conditions != conditions or filling.read_ns > pool._world.now:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import replace
 from numbers import Integral
 from typing import Any, ClassVar, Literal, Unpack
@@ -379,7 +378,11 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         self._balancer_service = balancer_service(stated(options, "service"), settings.balancers)
         self._counts_unread, self._has_default_hit_work = True, cache is not None and hit_work is None
         self._warn_of_options(given)
-        if (tolerance := tolerance_of(settings, stated(options, "network"))) != TOLERANCE:
+
+    def _fit_tolerance(self) -> None:
+        initial = {name: work for name, work in self._settings.work.items() if name not in self._added_ns}
+        tolerance = tolerance_of(replace(self._settings, work=initial), is_lossy=self._has_lossy_network())
+        if tolerance != TOLERANCE:
             self.tolerance = tolerance
 
     def _create_nodes(self, servers: list[str], machine: tuple[str, bytes] | None, options: ClusterOptions) -> None:
@@ -435,7 +438,6 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
 
     def _restore(self) -> None:
         super()._restore()
-        self._settings = copy(self._settings)  # gives the fields that an older file lacks their defaults
         self._find_code()  # fails now, and not at the first request
         self._keep_code()
 

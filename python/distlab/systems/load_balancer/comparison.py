@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -97,9 +97,10 @@ class PolicyComparison(Savable):
     requests: int
     seed: int
     seeds: tuple[int, ...] = ()
-    intervals: dict[str, dict[str, Floats]] = field(default_factory=dict)  # empty in older pickles, as are the next
-    is_steady: dict[str, NDArray[np.bool_]] = field(default_factory=dict)
-    rates: dict[str, Floats] = field(default_factory=dict)
+    # These are None if they were not recorded.
+    intervals: dict[str, dict[str, Floats]] | None = None
+    is_steady: dict[str, NDArray[np.bool_]] | None = None
+    rates: dict[str, Floats] | None = None
 
     @property
     def columns(self) -> Columns:
@@ -111,7 +112,7 @@ class PolicyComparison(Savable):
             **{it: np.concatenate(list(getattr(self, it).values())) for it in QUANTITIES},
             predicted=np.concatenate(predicted),
         )
-        if self.seeds:
+        if self.seeds and self.intervals and self.is_steady:
             for quantity, bounds in self.intervals.items():
                 columns[f"{quantity}_low"], columns[f"{quantity}_high"] = np.concatenate(list(bounds.values())).T.copy()
             columns["is_steady"] = np.concatenate(list(self.is_steady.values()))
@@ -136,16 +137,16 @@ class PolicyComparison(Savable):
 
     def _unequal_rates(self) -> dict[str, str]:
         """Return the rate of each policy at a utilization of 1, as text; nothing if all are alike."""
-        full = {name: rates[0] / self.utilization[0] for name, rates in self.rates.items()}
+        full = {name: rates[0] / self.utilization[0] for name, rates in (self.rates or {}).items()}
         texts = {name: f"{units.number_text(rate, 4)}/s" for name, rate in full.items()}
         return texts if len(set(texts.values())) > 1 else {}
 
     def _remarks(self) -> list[str]:
         """Return remarks on unequal rates, and on points with failures, without an interval, or not steady."""
-        unsteady = {name: ~steady for name, steady in self.is_steady.items()}
+        unsteady = {name: ~steady for name, steady in (self.is_steady or {}).items()}
         no_interval = {
-            name: self.is_steady[name] & np.isnan(bounds[:, 0]) & ~np.isnan(self.mean[name])
-            for name, bounds in self.intervals.get("mean", {}).items()
+            name: ~unsteady[name] & np.isnan(bounds[:, 0]) & ~np.isnan(self.mean[name])
+            for name, bounds in (self.intervals or {}).get("mean", {}).items()
         }
         rates = ", ".join(f"{rate} for {name}" for name, rate in self._unequal_rates().items())
         remarks = [f"unequal arrivals (trace= gives all the same): utilization 1 is {rates}"] if rates else []
@@ -291,15 +292,16 @@ def _at_loads(
         for rate in rates[name].tolist()
     ]
     runs = iter(run_all(points, seeds, requests, lambda pool, latency: (of_run(latency), _busiest(pool, requests))))
-    found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
-    found.rates.update(rates)
+    intervals: dict[str, dict[str, Floats]] = {quantity: {} for quantity in QUANTITIES}
+    steady: dict[str, NDArray[np.bool_]] = {}
+    found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, intervals, steady, rates)
     for name, (_, pool) in variants.items():
         measured = [next(runs) for _ in loads]
         estimates = [combined([estimate for estimate, _ in point]) for point in measured]
         busiest = rates[name] * [max(work for _, work in point) for point in measured]
         for row, quantity in enumerate(QUANTITIES):
             getattr(found, quantity)[name] = np.array([estimate.values[row] for estimate in estimates])
-            found.intervals[quantity][name] = np.array([estimate.intervals[row] for estimate in estimates])
+            intervals[quantity][name] = np.array([estimate.intervals[row] for estimate in estimates])
         # Without a cache or failures, nothing bounds the queues at full load.
         is_full = (loads >= 1) & (found.failed[name] == 0) & (not pool.settings.cache)
         predicted = np.where(is_full, np.inf, np.nan)
@@ -310,7 +312,7 @@ def _at_loads(
             found.predictions[name] = pool.prediction(rates[name])
             predicted = found.predictions[name].latency
         predicted = np.where(busiest >= FULL_LOAD, np.inf, predicted)
-        found.is_steady[name] = np.array(list(map(is_steady, estimates, predicted, requests / rates[name])))
+        steady[name] = np.array(list(map(is_steady, estimates, predicted, requests / rates[name])))
     return found
 
 

@@ -36,7 +36,7 @@ _MAX_GROWTH = 100  # the largest growth of the work for which the load of a faul
 _QUEUE_AUDITS = 600  # the time, in audits, in which a balancer's queue drains on a lossy network
 
 
-def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
+def tolerance_of(settings: PoolSettings, *, is_lossy: bool) -> Tolerance:
     """Return the fault model of a pool: a load that even its slowest server can take alone, and time to recover."""
     work, retry = longest_work(settings), settings.retry or Retry(tries=1)
     tries = retry.tries or 1
@@ -69,7 +69,7 @@ def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
     # Without a timeout or retries, a client waits forever for a request whose message was lost.
     gives_up = settings.timeout is not None or settings.retry is not None
     idle = (*TOLERANCE.idle, "open") if gives_up else TOLERANCE.idle
-    always_responds = gives_up or network is None or not network.loss
+    always_responds = gives_up or not is_lossy
     # A server that has restarted would pass a duplicate on to its backend, which TCP prevents in real services.
     has_backend = bool(settings.backends) or settings.logic is not None
     hazards = tuple(hazard for hazard in TOLERANCE.hazards if hazard != "duplicates" or not has_backend)

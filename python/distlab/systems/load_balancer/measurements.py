@@ -295,7 +295,7 @@ class Measured:
     def _forwards(self) -> NDArray[np.int64] | None:
         """Return the time in nanoseconds, the try's number, the request and the server's node of each forward.
 
-        Returns None for a pool that an earlier version has saved, which did not record them.
+        Returns None if some of them were not recorded.
         """
         rows = np.concatenate([self._rows(it, "forwarded") for it in self._settings.balancers])
         return rows if len(rows) == sum(len(self._rows(it, "assigned")) for it in self._settings.balancers) else None

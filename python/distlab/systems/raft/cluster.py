@@ -14,7 +14,7 @@ from ..._support._rules import Rules, needs, not_with, refused
 from ..._support._steady_state import MIN_CHANGE
 from ...checkers._history_sources import READS
 from ...checkers.history import History
-from ...cluster import Cluster, Op
+from ...cluster import Op
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.hardware import stated
@@ -235,10 +235,13 @@ class Raft(LeaderCluster):
         self._server_config: dict[str, Any] = config
         self._client_config = client_config(servers, timeout, read_mode, session_limit is not None)
         super().__init__(identical(servers, self._server_data()), **options)
-        allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
-        if not sessions and max_entries < SMALL_BATCH:
+
+    def _fit_tolerance(self) -> None:
+        config = self._server_config
+        allow_recovery(self, 30 * (config["election_timeout"]["max"] + self._client_config["retry"]["max"]))
+        if not config["sessions"] and config["max_entries"] < SMALL_BATCH:
             # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
-            narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})
+            narrow(self, load=CLOSED_LOOP if config["noop"] else {**CLOSED_LOOP, "reads": 0.0})
 
     def _stored_options(self) -> dict[str, Any]:
         # They decide which majorities have committed the log, and which of its entries a replay executes.
@@ -263,33 +266,9 @@ class Raft(LeaderCluster):
         later = {name for name, status in live.items() if status["term"] > term}
         return not later or later.isdisjoint(_voters(self.membership(leader)))
 
-    @staticmethod
-    def _is_server(cluster: Cluster, name: str) -> bool:
-        return "voted_for" in cluster.status(name)
-
-    @classmethod
-    def _is_saved(cls, cluster: Cluster) -> bool:
-        return any(cls._is_server(cluster, name) for name in cluster.nodes)
-
     def _restore(self) -> None:
-        names = self._world.names
-        self._servers = [name for name in names if self._is_server(self, name)]
-        self._ticks = getattr(self, "_ticks", {})
-        if "_server_config" not in vars(self):  # a file of version 0.1.0: take it from a server that was up
-            states = [state for name in self._servers if (state := self._world.state(name)[0]) is not None]
-            self._server_config = states[0]["raft"]["server"]["config"] if states else {}
-        self._client_config = {**getattr(self, "_client_config", self._infer_client_config()), "servers": self._servers}
-
-    def _infer_client_config(self) -> dict[str, Any]:
-        """Infer the client settings of a version 0.1.0 file from an existing client, or else from the servers."""
-        for name in self.clients:
-            state, _ = self._world.state(name)
-            if state is not None and "client" in state.get("raft", {}):
-                return {key: it for key, it in state["raft"]["client"]["config"].items() if key != "max_lanes"}
-        return {
-            "read_mode": "session" if self._server_config.get("tell_index") else "log",
-            "register": self._server_config.get("session_limit") is not None,
-        }
+        self._servers = [name for name in self._world.names if "voted_for" in self._world.status(name)]
+        self._client_config = {**self._client_config, "servers": self._servers}
 
     def _unshare(self) -> None:
         super()._unshare()
@@ -483,7 +462,7 @@ class Raft(LeaderCluster):
         return self._with_run(History._of(raw, chosen, self._spec))
 
     def _read_caveats(self, begin_ns: int, until_ns: int) -> list[Caveat]:
-        if getattr(self, "_client_config", {}).get("read_mode") != "local" or len(self._servers) < 2:
+        if self._client_config["read_mode"] != "local" or len(self._servers) < 2:
             return []
         raw = self._world.outcomes()
         is_read, called = np.zeros(len(raw["load"]), np.bool_), raw["called_ns"]

@@ -143,9 +143,13 @@ class ReplicatedCluster(StoreCluster):
         servers = identical(names, {self._protocol: {"server": {"config": own}}})
         services = {name: {self._protocol: {"service": {"config": shared}}} for name in service}
         Cluster.__init__(self, {**servers, **services}, **options)
-        if shared["lease"] is not None:
+
+    def _fit_tolerance(self) -> None:
+        config = self._client_config
+        if config["lease"] is not None:
             self.tolerance = WITHOUT_JUMPS
-        allow_recovery(self, 50 * wait["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
+        takeover_ns = detection_ns(config["detector"]) + (config["lease"] or 0)
+        allow_recovery(self, 50 * config["retry"]["max"] + 5 * takeover_ns)
 
     def _stored_options(self) -> dict[str, Any]:
         arbiter, service = self._client_config["arbiter"], self._client_config["service"]

@@ -303,7 +303,7 @@ class Rpc(Cluster):
         default_trace="full",
         counts_from_trace=True,
         machine_parts=("disk", "torn writes", "clock"),
-        breaking_point=Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3}),
+        breaking_point=Limit(("wipe",), within=("lossy",), options={"services": "counter", "nodes": 3}),
         mutant_scenarios=MUTANT_SCENARIOS,
         picture="_systems.draw_rpc",
         words=WORDS,
@@ -377,7 +377,9 @@ class Rpc(Cluster):
         servers = {node: {"rpc": {**server, "service": entry}} for node, (_, entry) in by_node.items()}
         with _naming_compute(compute):
             super().__init__({**servers, **dict.fromkeys(names, self._client_node())}, **options)
-        if (semantics, transport) == ("maybe", "tcp"):
+
+    def _fit_tolerance(self) -> None:
+        if (self._config["semantics"], self._config["transport"]) == ("maybe", "tcp"):
             hazards = tuple(it for it in self.tolerance.hazards if it not in CRASHES)
             self.tolerance = replace(self.tolerance, hazards=hazards)
 

@@ -29,7 +29,7 @@ from ...cluster.workload_options import Clients, WorkloadOptions, workload_metho
 from ...cluster.workloads.workload import YCSB, Load
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
-from .._limits import allow_recovery, loss_of
+from .._limits import allow_recovery
 from ..sizes import (
     KEY_ENTRIES,
     MAX_CLIENTS,
@@ -298,8 +298,10 @@ class Spanner(Cluster):
         super().__init__({**states, **others}, **options)
         if named := [name for name in self._client_zones or () if name != OTHERS]:
             self._add_clients(named)  # the network expects them at the next indexes
+
+    def _fit_tolerance(self) -> None:
         # An election takes a whole lease, and one lost message can make it fail.
-        allow_recovery(self, term * (30 if loss_of(stated(options, "network")) else 6))
+        allow_recovery(self, self._config["lease"] * (30 if self._has_lossy_network() else 6))
 
     def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
         if placement is not None and not isinstance(placement, Mapping):

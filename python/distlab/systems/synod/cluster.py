@@ -99,7 +99,7 @@ class Synod(ReadableCluster):
         peer_roles=("acceptor",),
         check_advice="Synod promises that only one value is chosen, which check_invariants=True checks during a run",
     )
-    _kept = ("_acceptors", "_proposers", "_quorums")
+    _kept = ("_acceptors", "_config", "_proposers", "_quorums")
     mutants: ClassVar[tuple[str, ...]] = tuple(SCENARIOS)
     # Closed loops all start at once, so the proposers compete for the first decision.
     tolerance = Tolerance(
@@ -137,9 +137,13 @@ class Synod(ReadableCluster):
             "tries": None if tries is None else units.count(tries, "tries", most=2**32 - 1),
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
+        self._config = config
         acceptor, proposer = ({"synod": {role: {"config": config}}} for role in ("acceptor", "proposer"))
         super().__init__(dict.fromkeys(self._acceptors, acceptor) | dict.fromkeys(self._proposers, proposer), **options)
-        slowest_ballot_ns = 64 * (config["timeout"] + (0 if backoff is None else config["backoff"]["max"]))
+
+    def _fit_tolerance(self) -> None:
+        backoff = self._config["backoff"]
+        slowest_ballot_ns = 64 * (self._config["timeout"] + (0 if backoff is None else backoff["max"]))
         allow_recovery(self, 20 * slowest_ballot_ns)
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:

@@ -145,6 +145,7 @@ class TrueTime(ClockCluster):
         words=TRUETIME_WORDS,
     )
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
+    _kept = ("_config",)
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
 
     def __init__(
@@ -197,9 +198,12 @@ class TrueTime(ClockCluster):
             delays = [[0.0 if a == b else delay for b in centres] for a in centres]
             network = stated(options, "network", Network(latency="1ms"))
             options["network"] = network if network.places else replace(network, places=places, between=delays)
+        self._config = common
         super().__init__(states, **options)
+
+    def _fit_tolerance(self) -> None:
         # A restarted daemon serves only after its first successful poll.
-        allow_recovery(self, 10 * common["poll"]["max"])
+        allow_recovery(self, 10 * self._config["poll"]["max"])
 
     def _of_kind(self, *kinds: str) -> list[str]:
         return [name for name in self.nodes if self.status(name)["kind"] in kinds]

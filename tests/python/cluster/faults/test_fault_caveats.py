@@ -345,12 +345,6 @@ def test_a_refused_fault_overlaps_with_nothing():
     assert not kinds(raft.isolate("n0", duration=1).run(until=10))
 
 
-def test_an_isolation_that_an_older_version_saved_has_a_duration():
-    raft = dl.Raft(3).isolate("n0", duration=1)
-    raft._timed_faults = (("partition or isolation", 0, 10**9),)
-    assert not kinds(dl.load(raft.save()).run(until=10))
-
-
 # -- all kinds ----------------------------------------------------------------------------------------
 
 

@@ -9,6 +9,7 @@ import pytest
 from matplotlib.figure import Figure
 
 import distlab as dl
+from distlab._compat.migrations import upgrade
 
 
 def kinds(source):
@@ -226,7 +227,8 @@ def test_a_timeout_that_the_program_chose_is_listed_and_marks_a_sweep_but_does_n
 def test_the_flags_of_a_released_summary_become_caveats():
     entries = dict(dict.items(dead_raft()[1].summary()))
     flags = {"_lower_bounds": ("p99",), "_hidden_outage": 3.0, "_late_end": 9.0, "_mean_of_successes": 0.1}
-    summary = dl.LoadSummary._made_of({"": entries, "_steady_remark": "No steady state: overloaded.", **flags})
+    parts = {"": entries, "_steady_remark": "No steady state: overloaded.", **flags}
+    summary = dl.LoadSummary._made_of(upgrade("LoadSummary", "0.7.0", parts))
     assert kinds(summary) == ["late failures", "hidden outage", "lower bound", "fast failures", "no steady state"]
     assert repr(summary).count(">=") == 1 and repr(pickle.loads(pickle.dumps(summary))) == repr(summary)
 

@@ -1,0 +1,91 @@
+"""Upgrades pickled results and settings."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+
+from ..._support._caveats import Caveat
+from ..._support._latency_caveats import bound_caveat, failure_caveat
+from ...checkers._settling import unsteady_caveat
+from ...cluster.workloads.load_summary import _late_end
+from ...cluster.workloads.run_caveats import outage_caveat
+from ...frames import Columns
+from .._saved import _ITEMS
+from . import Parts, step
+from .clusters import renamed
+
+
+@step("Trace", "0.1.0")
+def _wrap_columns(parts: Parts) -> None:
+    parts["columns"] = Columns(parts["columns"])
+
+
+@step("History", "0.8.0")
+def _add_sources_of_a_history(parts: Parts) -> None:
+    for name in ("questions", "requested", "schedule", "untimed", "headings"):
+        parts.setdefault(name, None)
+
+
+@step("Verdict", "0.8.0")
+def _derive_the_cause_from_the_reason(parts: Parts) -> None:
+    if str(parts.get("reason")).startswith("the initial state is unknown"):
+        parts["_needs_initial_state"] = True
+
+
+@step("LoadSummary", "0.7.0")
+def _replace_flags_by_caveats(parts: Parts) -> None:
+    if caveats := tuple(_caveats_of_flags(parts, parts[_ITEMS])):
+        parts.update(_caveats=caveats, _scope=True)
+
+
+def _caveats_of_flags(flags: Parts, entries: Mapping[str, float]) -> Iterator[Caveat]:
+    """Remove the flags of a summary, and yield the caveats that they stand for."""
+    if end := flags.pop("_late_end", 0):
+        yield _late_end(end)
+    if outage := flags.pop("_hidden_outage", 0):
+        yield outage_caveat(outage)
+    if figures := flags.pop("_lower_bounds", ()):
+        yield bound_caveat(figures, entries["unanswered"], entries["requests"])
+    if flags.pop("_mean_of_successes", 0):
+        failures = entries["failed"] + entries["unknown"]
+        yield failure_caveat(("mean",), failures, failures + entries["ok"])
+    if flags.get("_steady_remark", "").startswith(prefix := "No steady state: "):
+        yield unsteady_caveat(("latency",), flags.pop("_steady_remark").removeprefix(prefix).removesuffix("."))
+
+
+@step("PolicyComparison", "0.8.0")
+def _mark_uncertainty_as_unknown(parts: Parts) -> None:
+    for name in ("intervals", "is_steady", "rates"):
+        parts[name] = parts.get(name) or None
+
+
+@step("Interleaving", "0.8.0")
+def _describe_again_with_output(parts: Parts) -> None:
+    if len(parts.get("_described", ())) == 2:
+        del parts["_described"]
+
+
+@step("Threads", "0.8.0")
+def _derive_times_of_tasks(parts: Parts) -> None:
+    if "turnaround" not in parts:  # all tasks arrived at 0; their waits for devices were not kept
+        starts = {run.task: run.start for run in reversed(parts["runs"])}
+        response = {task: starts.get(task, math.nan) for task in parts["finish"]}
+        parts.update(turnaround=dict(parts["finish"]), response=response, waiting=None)
+
+
+@step("RoundTrips", "0.8.0")
+def _remove_the_derived_timeout(parts: Parts) -> None:
+    parts.pop("_timeout", None)
+
+
+@step("Hardware", "0.8.0")
+def _rename_options_of_map_reduce(parts: Parts) -> None:
+    if "_options" in parts:  # the hardware of other systems has a class of the same name
+        parts["_options"] = renamed(renamed(parts["_options"], "machines", "nodes"), "retry", "timeout")
+
+
+@step("Job", "0.8.0")
+def _rename_tries_in_the_code_of_a_job(parts: Parts) -> None:
+    name, arguments, options = parts["_given"]
+    parts["_given"] = name, arguments, renamed(options, "attempts", "tries")
