@@ -7,6 +7,9 @@
 //!
 //! A class whose method names are all chosen by the user, such as an RPC service, defines
 //! `__apply__(command)` instead of those four methods. Its state is always its attributes.
+//!
+//! The result of a command has only the types that a history can split into parts. A class that passes on stored values,
+//! which may be any data, sets `__passes_on__` to the name under which errors show its result.
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -27,15 +30,15 @@ use super::node::deepcopy;
 use super::owner::{self, Owned};
 use super::watchdog;
 
-/// The machine that runs the logic of a pool's backend. It passes on stored values, which may be any data.
-const BACKEND_MACHINE: &str = "distlab.systems.load_balancer.logic:BackendMachine";
-
-/// An instance of a user's state machine class.
+/// An instance of a user's state machine class. Clones share the object.
+#[derive(Clone)]
 struct PyMachine {
     object: Owned,
     class: Arc<Class>,
     /// Whether the class defines `__apply__`.
     has_dunder_apply: bool,
+    /// The class's `__passes_on__`, if it has one.
+    passes_on: Option<Arc<str>>,
     /// The encoded state, cached until the next command.
     encoded: OnceLock<Plain>,
 }
@@ -45,6 +48,8 @@ impl PyMachine {
     fn new(py: Python<'_>, class: Arc<Class>, state: Option<&[u8]>) -> PyResult<Self> {
         let own = class.object(py)?;
         let has_dunder_apply = own.hasattr(intern!(py, "__apply__"))?;
+        let passes_on = own.getattr_opt(intern!(py, "__passes_on__"))?;
+        let passes_on = passes_on.map(|name| name.extract::<String>()).transpose()?.map(Arc::from);
         let instance = match state {
             None => own.call0()?,
             Some(state) => {
@@ -62,7 +67,13 @@ impl PyMachine {
             }
         };
         order::attributes(&instance)?.map_or(Ok(()), |own| order::sort_sets(&own, true))?;
-        Ok(Self { object: Owned::new(instance), class, has_dunder_apply, encoded: OnceLock::new() })
+        Ok(Self {
+            object: Owned::new(instance),
+            class,
+            has_dunder_apply,
+            passes_on,
+            encoded: OnceLock::new(),
+        })
     }
 
     fn encode(&self, py: Python<'_>) -> PyResult<Plain> {
@@ -118,8 +129,8 @@ impl Behavior for PyMachine {
                 watchdog::call(object, intern!(py, "apply"), (command,).into_pyobject(py)?)?
             };
             order::attributes(object)?.map_or(Ok(()), |own| order::sort_sets(&own, false))?;
-            if self.class.key == BACKEND_MACHINE {
-                return from_python(&answer, None, "backend()");
+            if let Some(name) = &self.passes_on {
+                return from_python(&answer, None, name);
             }
             from_python(&answer, None, "apply()").map(|basic::Read::<Value>(it)| it)
         })
@@ -149,13 +160,9 @@ impl Behavior for PyMachine {
                 return Self::new(py, self.class.clone(), Some(self.encode(py)?.bytes()));
             }
             // A deep copy preserves aliasing within the state.
-            let (object, encoded) = (Owned::new(deepcopy(object)?), self.encoded.clone());
-            Ok(Self { object, class: self.class.clone(), has_dunder_apply: self.has_dunder_apply, encoded })
+            Ok(Self { object: Owned::new(deepcopy(object)?), ..self.clone() })
         });
-        Arc::new(copy.unwrap_or_else(|| {
-            let (object, class) = (self.object.clone(), self.class.clone());
-            Self { object, class, has_dunder_apply: self.has_dunder_apply, encoded: OnceLock::new() }
-        }))
+        Arc::new(copy.unwrap_or_else(|| Self { encoded: OnceLock::new(), ..self.clone() }))
     }
 }
 

@@ -155,7 +155,9 @@ class BackendRequest:
 
 @dataclass
 class BackendMachine:
-    """The state machine of a server's ``Route::Logic``. The bindings know its name."""
+    """The state machine of a server's ``Route::Logic``."""
+
+    __passes_on__ = "backend()"  # its results hold stored values, which may be any data
 
     name: str
     number: int
