@@ -22,8 +22,17 @@ const LAYERS: [&[&str]; 12] = [
     &["union-tests", "benches"],
 ];
 
-const RULES: [Rule; 9] = [
+/// The protocols that the bindings may name. Any other reaches Python as its serialized form.
+const BOUND_PROTOCOLS: [&str; 4] = [
+    "snapshot",      // wraps any node, also one written in Python
+    "sockets",       // the network stack of hosts
+    "tcp",           // the options of those sockets
+    "load_balancer", // its logs as arrays, its routing for warm caches, and the fast model of plain pools
+];
+
+const RULES: [Rule; 10] = [
     layering,
+    protocols_in_bindings,
     python_only_in_py,
     ordered_collections,
     no_globals_in_protocols,
@@ -96,6 +105,37 @@ fn python_only_in_py(file: &File) -> Vec<String> {
         return vec![];
     }
     forbid_words(file, &code(&file.text), &["pyo3", "numpy"], "belongs to `py`")
+}
+
+/// Checks that the bindings name only the [`BOUND_PROTOCOLS`], as modules or as variants of the unions. Their
+/// migrations may name any protocol.
+fn protocols_in_bindings(file: &File) -> Vec<String> {
+    if !file.is_rust() || !file.is_binding() || file.path.contains("/migrations") {
+        return vec![];
+    }
+    let (code, registry) = (code(&file.text), code(include_str!("../../src/protocols/lib.rs")));
+    let words = |text: &str| -> Vec<String> {
+        text.split(|c: char| !c.is_alphanumeric() && c != '_').map(str::to_owned).collect()
+    };
+    let after = |path: &str| code.split(path).skip(1).collect::<Vec<_>>();
+    // A statement ends an import, with all the names in its braces.
+    let imports = after("distlab_protocols::").into_iter().filter_map(|rest| rest.split(';').next());
+    let imported: Vec<String> = imports.flat_map(words).collect();
+    let unions =
+        ["Node", "Msg", "Timer", "Call", "Reply", "Disk", "Write"].map(|name| format!("Any{name}::"));
+    let paths = unions.iter().map(String::as_str).chain(["CompactCall::", "CompactReply::"]);
+    let variants: Vec<String> = paths.flat_map(after).map(|rest| words(rest).swap_remove(0)).collect();
+    let protocols = registry.lines().map(str::trim).filter_map(|line| match line.strip_prefix("pub mod ") {
+        Some(module) => Some((module.strip_suffix(';')?, "")),
+        None => line.strip_suffix(',')?.split_once(" => "),
+    });
+    let is_named = |(module, variant): &(&str, &str)| {
+        imported.iter().any(|word| word == module) || variants.iter().any(|word| word == variant)
+    };
+    let unlisted = protocols.filter(is_named).filter(|(module, _)| !BOUND_PROTOCOLS.contains(module));
+    unlisted
+        .map(|(module, _)| file.violation(0, &format!("the bindings name the protocol `{module}`")))
+        .collect()
 }
 
 /// Checks that the core uses no randomly ordered collection and no wall clock. The bindings are exempt,
@@ -483,6 +523,19 @@ fn unregistered_protocols_are_rejected() {
     let files =
         ["src/protocols/lib.rs", "src/protocols/echo.rs", "src/protocols/raft/log.rs", "src/sim/lib.rs"];
     assert_eq!(protocols(&files.map(|path| File::new(path, ""))), folders);
+}
+
+#[test]
+fn unlisted_protocols_in_the_bindings_are_rejected() {
+    let good = "use distlab_protocols::{AnyNode, sockets::Stack};\nlet raft = AnyNode::LoadBalancer(pool);";
+    for bad in [
+        "use distlab_protocols::raft::Node;",
+        "use distlab_protocols::{\n    AnyMsg,\n    gossip,\n};",
+        "matches!(disk, AnyDisk::TwoPhaseCommit(_))",
+    ] {
+        check(protocols_in_bindings, "src/py/cluster/lib.rs", bad, good);
+        assert!(protocols_in_bindings(&File::new("src/py/cluster/migrations/mod.rs", bad)).is_empty());
+    }
 }
 
 #[test]
