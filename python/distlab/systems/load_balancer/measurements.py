@@ -50,7 +50,6 @@ class Measured:
     _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, if they are known
     _costs: tuple[tuple[int, float, float], ...] = ()  # the number of a workload, and its `Demands.costs`
     _is_warmed = False  # whether a workload has filled the caches
-    _counts_unread = False  # a pool that version 0.7.0 or earlier has saved keeps its queue lengths
     _filling: Filling | None = None  # the progress of `warm_time` in reading the logs
     _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
@@ -254,7 +253,7 @@ class Measured:
     def _unread(self, node: str) -> int:
         """Return the number of requests that have reached a server or a balancer, and that it has not yet handled."""
         kind = "forward" if node in self._settings.work else "request"
-        return self._world.waiting_messages(node, kind) if self._counts_unread else 0
+        return self._world.waiting_messages(node, kind)
 
     def available(self, balancer: str | None = None) -> list[str]:
         """Return the servers that a balancer may pick now: those that are not drained, unhealthy or ejected.
