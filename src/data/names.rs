@@ -100,21 +100,6 @@ impl NameInterner {
     pub fn remember(&mut self, field_list: &'static str, shape: u16) {
         self.field_lists.numbers.insert(field_list, shape);
     }
-
-    /// Appends the serialized name table to `to`.
-    pub fn write(&self, to: &mut Vec<u8>) {
-        let text = |to: &mut Vec<u8>, name: &str| {
-            put_number(to, name.len() as u64);
-            to.extend_from_slice(name.as_bytes());
-        };
-        put_number(to, self.known.names.len() as u64);
-        self.known.names.iter().for_each(|name| text(to, name));
-        put_number(to, self.known.shapes.len() as u64);
-        for shape in &self.known.shapes {
-            put_number(to, shape.fields.len() as u64);
-            shape.fields.iter().for_each(|name| text(to, name));
-        }
-    }
 }
 
 /// The name table of a body, indexed by the numbers that its tokens use.
@@ -134,6 +119,21 @@ pub struct Shape<'a> {
 }
 
 impl<'a> NameTable<'a> {
+    /// Appends the serialized name table to `to`.
+    pub(crate) fn write(&self, to: &mut Vec<u8>) {
+        let text = |to: &mut Vec<u8>, name: &str| {
+            put_number(to, name.len() as u64);
+            to.extend_from_slice(name.as_bytes());
+        };
+        put_number(to, self.names.len() as u64);
+        self.names.iter().for_each(|name| text(to, name));
+        put_number(to, self.shapes.len() as u64);
+        for shape in &self.shapes {
+            put_number(to, shape.fields.len() as u64);
+            shape.fields.iter().for_each(|name| text(to, name));
+        }
+    }
+
     /// Parses the name table at the start of `bytes`, and returns it with the remaining body.
     pub fn read(bytes: &'a [u8]) -> Result<(Self, &'a [u8]), Error> {
         let mut rest = Cursor(bytes);

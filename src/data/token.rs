@@ -126,6 +126,11 @@ impl<'a, 'n> Tokens<'a, 'n> {
         self.rest.is_empty()
     }
 
+    /// Returns the bytes that have not been consumed.
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
     /// Returns the next byte without consuming it.
     pub fn peek(&self) -> Option<u8> {
         self.rest.first().copied()

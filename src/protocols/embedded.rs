@@ -3,48 +3,9 @@
 //! A history keeps every call and reply, and `AnyCall` and `AnyReply` are as large as their largest variant. The
 //! compact unions box the large variants, and are hashed and serialized like the others. The frequent handlers wrap
 //! their effects once, and not once for each union.
-use std::hash::Hasher;
-use std::sync::Arc;
+use distlab_sim::Fingerprint;
 
-use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Fingerprint, Value};
-
-use super::{CompactCall, CompactReply, load_balancer};
-
-/// A call with a [body](distlab_sim::joining::Carriers), which only the requests of pools have. It needs no
-/// allocation, because a system keeps one for each tier and request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Relayed {
-    key: Option<Arc<str>>,
-    /// The body.
-    pub body: Value,
-}
-
-impl Relayed {
-    /// Adds a body to a call, or returns a call that cannot have one.
-    #[inline]
-    pub fn new(call: CompactCall, body: Value) -> Result<Self, CompactCall> {
-        match call {
-            CompactCall::LoadBalancer(load_balancer::Call::Request { key }) => Ok(Self { key, body }),
-            call => Err(call),
-        }
-    }
-
-    /// Returns a hash of the key and of the length of the request, which tells a read from a write.
-    #[inline]
-    pub fn sharing_hash(&self) -> u64 {
-        let mut hasher =
-            Fingerprint::new(if let Value::List(items) = &self.body { items.len() as u64 } else { 0 });
-        hasher.write(self.key.as_deref().unwrap_or_default().as_bytes());
-        hasher.finish()
-    }
-
-    /// Returns the call without its body.
-    #[inline]
-    pub fn call(&self) -> CompactCall {
-        CompactCall::LoadBalancer(load_balancer::Call::Request { key: self.key.clone() })
-    }
-}
+use super::{CompactCall, CompactReply};
 
 impl CompactCall {
     /// See [`distlab_sim::Protocol::sharing_hash_of_call`]. The requests of stores seldom repeat.

@@ -18,13 +18,13 @@ use distlab_sim::{
 };
 
 const _: () = assert!(size_of::<AnyMsg>() <= 64, "messages are moved by value: share the rare large body");
+const _: () = assert!(
+    size_of::<load_balancer::Call>() <= embedded::INLINE_CALL
+        && size_of::<load_balancer::Reply>() <= embedded::INLINE_REPLY,
+    "a box would cost each request of a pool an allocation"
+);
 
 pub use distlab_components::foreign;
-pub use embedded::Relayed;
-pub use load_balancer::{
-    balancer::routing::{PoolRouting, PoolServer},
-    plain::PlainPool,
-};
 
 pub mod detector;
 pub mod gossip;

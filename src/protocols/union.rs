@@ -278,9 +278,6 @@ macro_rules! protocols {
                 match self { $(Self::$Variant(node) =>
                     cx.lift_through(disk::$module, wrap::$module, |cx| node.on_result(cx, result)),)* }
             }
-            fn relays(&self) -> bool {
-                match self { $(Self::$Variant(node) => node.relays(),)* }
-            }
             fn describe(call: &AnyCall, reply: Option<&AnyReply>) -> Operation {
                 match call { $(AnyCall::$Variant(call) => {
                     let reply = reply.and_then(|reply| match reply {

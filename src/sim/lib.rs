@@ -54,7 +54,7 @@ pub use interface::ids::{Label, NodeId, OpId, Reading, Span, Time};
 #[doc(hidden)]
 pub use interface::joining;
 pub use interface::monitor::{Broken, EachWrite, Monitor, NodeView, Step, StepKind, View};
-pub use interface::operation::{Access, KvRequest, Operation, Outcome, Request, Verb};
+pub use interface::operation::{Access, Demand, KvRequest, Operation, Outcome, Request, Verb};
 pub use interface::protocol::{Data, Protocol, Status, TimeEstimate};
 pub use interface::serving::{Serving, WorkName};
 pub use interface::storage::{Storage, Whole};
@@ -77,6 +77,7 @@ pub use recorders::timeline::{Change, ChangeKind, RoleChanges, Timeline};
 pub use recorders::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 pub use values::bytes::Bytes;
 pub use values::extended;
+pub use values::interned;
 pub use values::json::Json;
 pub use values::label::label;
 pub use values::value::{Value, basic};

@@ -99,10 +99,9 @@ class Vocabulary:
         if label := _snapshot_label(kind, payload) or _envelope_label(kind, payload):
             return label
         words = NETWORK_STACK if self._protocol == SOCKETS else self.words_of(sender)
-        if words is not None and isinstance(payload, dict) and len(payload) == 2 and "body" in payload:
-            message = {name: data for name, data in payload.items() if name != "body"}
-            return _with_body(self.message(sender, kind, message), payload["body"])
-        return (words and words.label(kind, payload)) or Label(*plain_message(kind, payload))
+        if words is None or (label := words.label(kind, payload)) is None:
+            return Label(*plain_message(kind, payload))
+        return label if words.body is None or payload is None else _with_body(label, words.body(payload))
 
     def timer(self, node: str, kind: str, recorded: str = "") -> str:
         """Return the name of a timer, or "" if it is not worth showing. ``recorded`` is its step's ``timer_text``."""

@@ -128,6 +128,8 @@ class Words:
     """Whether those bands show the holder of a lock or a page, so that a followed operation keeps those of others."""
     tones: Mapping[str, Tone] = field(default_factory=dict)
     """The tone of each band, by the start of its text."""
+    body: Callable[[Any], Any] | None = None
+    """Gets a payload, and returns the request or the result of another part that it carries, or None."""
     operation: Callable[[Mapping[str, Any]], tuple[str, str] | None] | None = None
     """Gets an operation as ``World.op`` returns it, and returns its request and result; None for the usual texts."""
     queues_operations: bool = False

@@ -133,6 +133,9 @@ class RequestTrace(Savable):
     # The logged durations and outcomes. Copies keep them, but they do not affect a replay or equality.
     _latencies: ClassVar[bytes | None] = None  # None if the costs are the only durations
     _outcomes: ClassVar[bytes | None] = None
+
+    # The simulator's columns of costs and priorities, by name. Only the copy that a pool replays has them.
+    _demands: ClassVar[Mapping[str, list[Any]]] = {}
     _speed: ClassVar[float] = 1.0  # the factor by which the recorded times were divided
     _has_end_times: ClassVar[bool] = False  # whether the arrivals are really the ends of the requests
 
@@ -607,6 +610,7 @@ class RequestTrace(Savable):
             "distinct_keys": list(self._distinct("keys")),
             "kinds": indices(self._kinds).tolist(),
             "distinct_kinds": [it if it in _ACCESSES else {"only": it} for it in self._distinct("kinds")],
+            **self._demands,
         }
 
     def _as_code(self, _listed: Any) -> str:

@@ -17,7 +17,6 @@ import numpy as np
 from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
 from ..plot.common._records import NO_NODE
-from ..plot.diagrams._contents import has_body
 from ..units import number_text
 from . import _encode
 from ._excerpt import ROWS, Excerpt, TraceCursor
@@ -593,8 +592,7 @@ def message_words(payload: Any, label: str) -> str:
     last: -
     entries: 4 items
     """
-    if has_body(payload):
-        return _truncate(f"body: {_compact(payload['body'])}\n{message_words(payload['load_balancer'], label)}")
+    is_of_pool = isinstance(payload, Mapping) and "load_balancer" in payload
     while isinstance(payload, Mapping) and len(payload) == 1:
         ((key, inside),) = payload.items()
         if not isinstance(inside, Mapping) and key != label:
@@ -603,8 +601,16 @@ def message_words(payload: Any, label: str) -> str:
     if payload is None or payload == label or (isinstance(payload, str) and payload.endswith(label)):
         return ""
     if isinstance(payload, Mapping):
-        return _truncate("\n".join(f"{key}: {_compact(value)}" for key, value in payload.items()))
+        fields = _pool_fields(payload) if is_of_pool else payload
+        return _truncate("\n".join(f"{key}: {_compact(value)}" for key, value in fields.items()))
     return _truncate(_compact(payload))
+
+
+def _pool_fields(message: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a pool's message. Its body and its details come first, as far as it has any."""
+    fields = dict(message)
+    details = {"body": fields.pop("body", None), **(fields.pop("details", None) or {})}
+    return {name: value for name, value in details.items() if value not in (None, [])} | fields
 
 
 def _compact(value: Any) -> str:

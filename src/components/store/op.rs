@@ -404,7 +404,7 @@ mod tests {
 
     #[test]
     fn machine_specific_requests_become_operations() {
-        let request = |kind, value| Request { kind, key: "k".into(), others: [].into(), value, count: 1 };
+        let request = |kind, value| Request { kind, key: "k".into(), value, count: 1, ..Request::default() };
         let compose = |verb, value: Value| Op::compose(&request(Access::Only(verb), value));
         let key = || Arc::from("k");
         assert_eq!(

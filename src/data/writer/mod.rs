@@ -171,7 +171,7 @@ impl<'p> Writer<'p> {
     /// Returns the name table followed by the body.
     pub fn finish(mut self) -> Vec<u8> {
         let mut names = Vec::new();
-        self.names.write(&mut names);
+        self.names.known().write(&mut names);
         self.body.splice(..0, names);
         self.body
     }
@@ -401,7 +401,7 @@ impl<'p> Writer<'p> {
 
 /// Encodes the two-byte token of a shape or a variant.
 #[inline]
-fn numbered(first: u8, number: u16) -> [u8; 2] {
+pub(crate) fn numbered(first: u8, number: u16) -> [u8; 2] {
     (u16::from(first) << 8 | number).to_be_bytes()
 }
 

@@ -22,7 +22,7 @@ fn broken_laws(config: &Config, seed: u64) -> Vec<&'static str> {
         let (node, time) = (NodeId(below(3) as u32), below(4) as i64);
         let before = join(&replicas[node.index()], &pool[below(pool.len())]);
         let (key, value) = (["x", "y", "z"][below(3)].into(), (below(1000) as i64).into());
-        let request = Request { kind: Access::Update, key, others: [].into(), value, count: 0 };
+        let request = Request { kind: Access::Update, key, value, count: 0, ..Request::default() };
         let call = workload::compose(&request, config.kind, &before).unwrap();
         let effect = before.prepare(call, node, || time, config).unwrap();
         let dot = Dot { actor: Actor::new(node), count };

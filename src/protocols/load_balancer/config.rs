@@ -88,6 +88,9 @@ pub struct BalancerConfig {
     /// The timeout of the clients. A forward that takes longer counts as a failure of its server.
     #[serde(default)]
     pub timeout: Option<Time>,
+    /// Whether forwards tell the rest of their timeout. That takes an allocation, and few servers need it.
+    #[serde(default = "distlab_data::yes")]
+    pub sends_time_left: bool,
     /// The queue in which tries wait for a server with room. The policy `Queue` has one even without this.
     #[serde(default)]
     pub backlog: Option<Backlog>,
@@ -382,9 +385,6 @@ pub struct BackendConfig {
     /// Whether a call has the priority of its request.
     #[serde(default)]
     pub passes_priority: bool,
-    /// Whether the balancers must be able to tell an unknown outcome of the call from a reset connection.
-    #[serde(default)]
-    pub marks_unknown: bool,
 }
 
 /// The rule that chooses the calls for a request.

@@ -2,18 +2,18 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, OpId, Time};
+use distlab_sim::{Demand, NodeId, OpId, Value};
 
 use super::config::Member;
-use super::shown::{CallForm, shows_demand};
+use super::demand::Details;
 
 /// A message between clients, balancers and servers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Msg {
     /// A try, from a client to a balancer.
     Request(Request),
-    /// A try, from a balancer to one of its servers, or its cancellation, which views show as `cancel`. A proxy's
-    /// handshake has this form too, and is shown as `connect` and `connected`.
+    /// A try, from a balancer to one of its servers.
     Forward(Forward),
     /// The result of a forward, from a server to the balancer, or the failure of a health check.
     Finished {
@@ -23,6 +23,9 @@ pub enum Msg {
         id: u64,
         /// The reason why the request was not served, if it was not.
         failure: Option<Failure>,
+        /// In a system, the result of a request that was served.
+        #[serde(default)]
+        body: Value,
     },
     /// The result of a forward or of a whole try, from a balancer to the client.
     Response {
@@ -34,6 +37,9 @@ pub enum Msg {
         server: Option<NodeId>,
         /// The reason for the failure, if it is one.
         failure: Option<Failure>,
+        /// In a system, the result of a request that was served.
+        #[serde(default)]
+        body: Value,
     },
     /// The number of requests in a server, waiting or in service.
     Report(u32),
@@ -68,52 +74,69 @@ pub enum Msg {
     },
     /// Acknowledges that the change of this operation is on the balancer's disk.
     Configured(OpId),
+    /// Cancels a forward whose request other servers have served.
+    Cancel(Connection),
+    /// The start of the TCP handshake with which a proxy opens a connection for a try. The server's operating system
+    /// answers it: a paused process accepts, a killed one refuses, and a lost machine is silent.
+    Connect(Connection),
+    /// Accepts that connection.
+    Connected(Connection),
+    /// Like `Connect`, for the health check of this round.
+    ProbeConnect(u64),
+    /// Accepts the connection of a health check.
+    ProbeConnected(u64),
 }
 
 /// The incarnation in a [`Msg::Finished`] that fails a health check.
 pub(super) const OF_PROBE: u32 = 0;
 
-shows_demand! {
-    /// One try of a request.
-    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    pub struct Request {
-        /// The request.
-        pub op: OpId,
-        /// The number of the try, from 1.
-        pub attempt: u32,
-        /// The key of the request.
-        #[serde(default)]
-        pub key: Option<Arc<str>>,
-        /// The servers that have already answered the request, if any have.
-        #[serde(default)]
-        pub answered: Option<Arc<Vec<NodeId>>>,
-        /// The client's requests up to `op - window` have ended. It is 0 if the client never sends a second try.
-        pub window: u32,
-        /// The incarnation of the client.
-        pub incarnation: u32,
-        /// The number of tries that this incarnation has sent to this balancer before.
-        pub sequence: u32,
-    } + priority
+/// One try of a request.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Request {
+    /// The request.
+    pub op: OpId,
+    /// The number of the try, from 1.
+    pub attempt: u32,
+    /// The key of the request.
+    pub key: Option<Arc<str>>,
+    /// The other fields, unless the request is plain.
+    pub details: Option<Arc<Details>>,
+    /// The client's requests up to `op - window` have ended. It is 0 if the client never sends a second try.
+    pub window: u32,
+    /// The incarnation of the client.
+    pub incarnation: u32,
+    /// The number of tries that this incarnation has sent to this balancer before.
+    pub sequence: u32,
 }
 
-shows_demand! {
-    /// A try that a balancer has assigned to a server.
-    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    pub struct Forward {
-        /// Identifies the forward within the balancer's incarnation. Ids increase.
-        pub id: u64,
-        /// The request.
-        pub op: OpId,
-        /// The key of the request.
-        #[serde(default)]
-        pub key: Option<Arc<str>>,
-        /// The rest of the client's timeout, in nanoseconds; `Time::MAX` if it has none.
-        pub left: Time,
-        /// The incarnation of the balancer.
-        pub incarnation: u32,
-        /// The number of forwards that this incarnation has sent to this server before.
-        pub sequence: u32,
-    } + priority
+/// A try that a balancer has assigned to a server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Forward {
+    /// Identifies the forward within the balancer's incarnation. Ids increase.
+    pub id: u64,
+    /// The request.
+    pub op: OpId,
+    /// The key of the request.
+    pub key: Option<Arc<str>>,
+    /// The other fields, unless the request is plain.
+    pub details: Option<Arc<Details>>,
+    /// The incarnation of the balancer.
+    pub incarnation: u32,
+    /// The number of forwards that this incarnation has sent to this server before.
+    pub sequence: u32,
+}
+
+/// Identifies a forward, or a try for which a proxy is connecting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Connection {
+    /// Its id within the balancer's incarnation.
+    pub id: u64,
+    /// The request.
+    pub op: OpId,
+    /// The incarnation of the balancer.
+    pub incarnation: u32,
 }
 
 /// The reason why a try has failed.
@@ -134,12 +157,23 @@ pub enum Failure {
     Timeout,
     /// The server crashed, the forward was cancelled, or it or its result was lost.
     Reset,
+    /// The backend has executed the request and refused it, as it does a compare-and-set that finds another value. That
+    /// is an answer, so it is neither retried nor held against a server.
+    Rejected,
+    /// The server's own call has an unknown outcome. A balancer counts it as an error response, and passes it on as a
+    /// reset.
+    UnknownOutcome,
 }
 
 impl Failure {
     /// Returns `true` if a server may have done the work nevertheless.
     pub(super) fn is_uncertain(self) -> bool {
-        matches!(self, Self::Timeout | Self::Reset)
+        matches!(self, Self::Timeout | Self::Reset | Self::UnknownOutcome)
+    }
+
+    /// Returns the failure that a balancer passes on for this one of a server.
+    pub(super) fn passed_on(self) -> Self {
+        if self == Self::UnknownOutcome { Self::Reset } else { self }
     }
 }
 
@@ -180,20 +214,24 @@ pub enum Timer {
 
 /// An operation that the application submits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(from = "CallForm", into = "CallForm")]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Call {
     /// Makes a client send a request.
     Request {
-        /// The key, for hashing and for caches. The prefix `\0class,cost,priority\0` gives the request one of the
-        /// client's classes, a cost in nanoseconds and a priority. Each number may be left out. JSON and Python
-        /// have the fields `class`, `cost` and `priority` instead. At a server, a reserved key replaces the contents
-        /// of the cache; views show that as `set_cache`.
+        /// The key, for hashing and for caches.
         key: Option<Arc<str>>,
+        /// The request's own cost and priority, if it has any.
+        demand: Option<Arc<Demand>>,
+        /// In a system, the request for the backend, such as `["write", key, value]`. Null reads the key.
+        #[serde(default, with = "distlab_sim::interned")]
+        body: Value,
     },
     /// Makes a client add a server to all balancers, or change its weight. Weight 0 drains the server.
     Configure(Member),
     /// Sets the probability that a server fails a request at once, in parts per million, until it restarts.
     SetErrors(u32),
+    /// Makes a server's cache hold these keys, of which the last is the most recently used.
+    SetCache(Vec<Arc<str>>),
 }
 
 /// The outcome of an operation.
@@ -206,8 +244,11 @@ pub enum Reply {
         server: NodeId,
         /// Number of tries sent.
         tries: u32,
+        /// In a system, the result.
+        #[serde(default)]
+        body: Value,
     },
-    /// No server has worked on the request.
+    /// No server has worked on the request, or the backend has rejected it.
     Failed {
         /// The failure of the last try.
         error: Failure,
@@ -225,4 +266,15 @@ pub enum Reply {
     Configured,
     /// The operation is meant for a node with another role.
     Unsupported,
+}
+
+impl Reply {
+    /// Returns the result for the caller. That of a rejection is false, as a store's is.
+    pub(super) fn result(&self) -> Value {
+        match self {
+            Self::Done { body, .. } => body.clone(),
+            Self::Failed { error: Failure::Rejected, .. } => false.into(),
+            _ => Value::Null,
+        }
+    }
 }

@@ -13,7 +13,7 @@
 //! A *request* is an operation of a client. It is sent in one or more *tries*. The balancer *forwards* a try to one
 //! server for each answer that the request still lacks, `fanout` at first, and to its spares. It may *redispatch* a
 //! failed forward to another server. In a system, a server then calls its backend (`server/backend.rs`), and the
-//! messages carry requests and results (`body.rs`).
+//! messages carry requests and results in their field `body`.
 //!
 //! # Invariants
 //! 1. *ServedOnce*: without a retry or a redispatch, no request is served twice. One incarnation of a balancer
@@ -43,8 +43,7 @@
 //! - Slow start raises a weight in ten equal steps.
 //! - A client notices the crash of a balancer only by the lack of a response.
 //! - A server that restarts forgets which forwards it has seen. So in a system, a duplicate can reach the backend.
-pub(crate) mod balancer;
-mod body;
+mod balancer;
 mod breaker;
 mod cache;
 mod chooser;
@@ -52,32 +51,45 @@ mod client;
 mod config;
 mod demand;
 mod disk;
-mod handshake;
 mod indexed;
 mod invariants;
 mod log;
 mod message;
+#[doc(hidden)]
+pub mod migrations;
 mod placed;
-pub(crate) mod plain;
+mod plain;
 mod queue;
 mod seen;
 mod server;
-mod shown;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use balancer::Balancer;
+pub use balancer::routing::{PoolRouting, PoolServer};
 use client::Client;
 use config::{BackendConfig, Route};
 pub use disk::Disk;
+use distlab_components::store;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::joining::{CallResult, split_request};
-use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Time, Value};
-use handshake::Handshake;
+use distlab_sim::joining::{CallResult, kv_request_list, parse_request, request_list, split_request};
+use distlab_sim::{
+    Cx, KvRequest, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Time, Value,
+};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Failure, Msg, Reply, Timer};
-use message::{Forward, OF_PROBE};
+use message::{Connection, Forward, OF_PROBE};
+pub use plain::PlainPool;
 use server::Server;
+
+/// Linux's first retransmission timeouts: of a handshake, and of data once it has measured a short round trip.
+const SYN_TIMEOUT: Time = 1_000_000_000;
+const DATA_TIMEOUT: Time = 200_000_000;
+
+/// The time in which the loss of a response is noticed, since the packet that closes its connection follows it.
+const CLOSE_TIMEOUT: Time = 10_000_000;
 
 /// A node of a load-balanced service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -119,30 +131,35 @@ impl Protocol for Node {
     }
 
     fn on_message_after_kill(&self, cx: &mut Context<'_>, from: NodeId, msg: &Msg) {
-        let (incarnation, id) = match (self, msg) {
-            (Self::Server(_), Msg::Forward(forward)) => (forward.incarnation, forward.id),
-            (Self::Server(server), Msg::Probe(round)) if server.config.refuses_probes => (OF_PROBE, *round),
+        let Self::Server(server) = self else { return };
+        let (incarnation, id) = match *msg {
+            Msg::Forward(Forward { incarnation, id, .. })
+            | Msg::Cancel(Connection { incarnation, id, .. })
+            | Msg::Connect(Connection { incarnation, id, .. }) => (incarnation, id),
+            Msg::ProbeConnect(round) => (OF_PROBE, round),
+            Msg::Probe(round) if server.config.refuses_probes => (OF_PROBE, round),
             _ => return,
         };
-        cx.send(from, Msg::Finished { incarnation, id, failure: Some(Failure::Refused) });
+        cx.send(from, Msg::Finished { incarnation, id, failure: Some(Failure::Refused), body: Value::Null });
     }
 
     fn response_while_paused(msg: &Msg) -> Option<Msg> {
-        let Msg::Forward(forward) = msg else { return None };
-        (forward.handshake() == Some(Handshake::Connect)).then(|| forward.accept())
+        match *msg {
+            Msg::Connect(connection) => Some(Msg::Connected(connection)),
+            Msg::ProbeConnect(round) => Some(Msg::ProbeConnected(round)),
+            _ => None,
+        }
     }
 
     fn retransmission_timeouts(msg: &Msg) -> Option<[Time; 2]> {
         match msg {
-            Msg::Forward(forward) if forward.handshake().is_some() => {
-                // The proxy itself repeats the handshake of a request, until its own timeout.
-                (forward.incarnation == OF_PROBE).then_some([handshake::SYN_TIMEOUT; 2])
-            }
-            Msg::Audit { .. } | Msg::Holding { .. } => None,
+            // The proxy itself repeats the handshake of a request, until its own timeout.
+            Msg::Connect(_) | Msg::Connected(_) | Msg::Audit { .. } | Msg::Holding { .. } => None,
+            Msg::ProbeConnect(_) | Msg::ProbeConnected(_) => Some([SYN_TIMEOUT; 2]),
             Msg::Finished { .. } | Msg::Response { .. } | Msg::Alive(_) => {
-                Some([handshake::CLOSE_TIMEOUT, handshake::DATA_TIMEOUT])
+                Some([CLOSE_TIMEOUT, DATA_TIMEOUT])
             }
-            _ => Some([handshake::DATA_TIMEOUT; 2]),
+            _ => Some([DATA_TIMEOUT; 2]),
         }
     }
 
@@ -171,14 +188,15 @@ impl Protocol for Node {
                 | Msg::Probe(_)
                 | Msg::Alive(_)
                 | Msg::Finished { incarnation: OF_PROBE, .. }
-                | Msg::Forward(Forward { incarnation: OF_PROBE, .. })
+                | Msg::ProbeConnect(_)
+                | Msg::ProbeConnected(_)
                 | Msg::Audit { .. }
                 | Msg::Holding { .. }
         )
     }
 
     fn parent_kind(msg: &Msg) -> Option<&'static str> {
-        matches!(msg, Msg::Forward(forward) if forward.is_cancel()).then_some("forward")
+        matches!(msg, Msg::Cancel(_)).then_some("forward")
     }
 
     fn status(&self, disk: &Disk) -> Status {
@@ -199,10 +217,6 @@ impl Protocol for Node {
         }
     }
 
-    fn relays(&self) -> bool {
-        matches!(self, Self::Client(client) if client.config.is_joined)
-    }
-
     fn on_result(&mut self, cx: &mut Context<'_>, result: CallResult) {
         if let Self::Server(server) = self {
             server.on_result(cx, result);
@@ -212,28 +226,40 @@ impl Protocol for Node {
     fn compose_list(&self, request: &Value) -> Option<Call> {
         let key = match split_request(request)?.1 {
             Value::Null => None,
-            Value::Text(key) if key.starts_with('\0') => Some(demand::Demand::default().prefixed(Some(key))),
             Value::Text(key) => Some(key.clone()),
             key => Some(key.to_string().into()),
         };
-        matches!(self, Self::Client(_)).then_some(Call::Request { key })
+        let body = request.clone();
+        matches!(self, Self::Client(_)).then_some(Call::Request { key, demand: None, body })
     }
 
-    /// Returns null: a value is the body of its reply.
-    fn result(_call: &Call, _reply: &Reply) -> Value {
-        Value::Null
+    fn result(_call: &Call, reply: &Reply) -> Value {
+        reply.result()
     }
 
     fn compose(&self, request: &Request) -> Option<Call> {
-        matches!(self, Self::Client(_)).then(|| Call::Request { key: Some(request.key.clone()) })
+        let Self::Client(client) = self else { return None };
+        let key = request.has_key.then(|| request.key.clone());
+        let body = if client.config.is_joined {
+            Value::List(request_list(request, key.clone().into()))
+        } else {
+            Value::Null
+        };
+        Some(Call::Request { key, demand: request.demand.map(Arc::new), body })
+    }
+
+    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
+        let is_joined = matches!(self, Self::Client(client) if client.config.is_joined);
+        self.compose_list(&Value::List(kv_request_list(request).filter(|_| is_joined)?))
     }
 
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, key, argument) = match call {
-            Call::Request { key } => match demand::cache_keys(key.as_deref()) {
-                Some(keys) => ("set_cache", Value::Null, count(keys.len())),
-                None => ("request", demand::plain_key(key.as_ref()).into(), Value::Null),
-            },
+            Call::Request { key, body: Value::Null, .. } => ("request", key.clone().into(), Value::Null),
+            Call::Request { body, .. } => {
+                return describe_body(body, reply.map(Reply::result).unwrap_or_default());
+            }
+            Call::SetCache(keys) => ("set_cache", Value::Null, count(keys.len())),
             Call::Configure(it) => ("configure", it.name.clone().into(), i64::from(it.weight).into()),
             Call::SetErrors(it) => ("set_errors", Value::Null, i64::from(*it).into()),
         };
@@ -251,6 +277,25 @@ impl Protocol for Node {
             Reply::Unknown { .. } => Outcome::Info,
         }
     }
+}
+
+/// Describes a request that a pool has passed on, in the terms of a store's history.
+fn describe_body(request: &Value, result: Value) -> Operation {
+    let (kind, key, arguments) = split_request(request).unwrap_or(("request", request, &[]));
+    // Reads and writes need no parsing.
+    let known = ["read", "write"].into_iter().find(|known| *known == kind);
+    if known.is_none()
+        && let Some(op) = parse_request(request, store::Op::compose, store::Op::compose_kv)
+    {
+        return Operation { result, ..op.describe(None) };
+    }
+    let argument = if arguments.len() > 1 {
+        arguments.iter().cloned().collect()
+    } else {
+        arguments.first().cloned().into()
+    };
+    let kind = known.map_or_else(|| Label::Owned(kind.into()), Label::Borrowed);
+    Operation { kind, key: key.clone(), argument, result, ..Operation::default() }
 }
 
 /// Converts a count to a value of a status.

@@ -113,7 +113,7 @@ fn accepts_balancer(config: &BalancerConfig) -> bool {
     use Policy::{Choices, LeastConnections, Queue, Random, RoundRobin};
     matches!(config, BalancerConfig {
         policy: Random | RoundRobin | LeastConnections | Choices(1..) | Queue { lifo: _, limit: None, drop_expired: None },
-        servers, fanout: 1, spares: 0, timeout: None, backlog: None, redispatch: None, reports: false,
+        servers, fanout: 1, spares: 0, timeout: None, sends_time_left: _, backlog: None, redispatch: None, reports: false,
         health_check: None, ejection: None, slow_start: None, audit_every: _, shedding, cancels: false,
         random_start: _, placement: None, proxy: None, is_joined: false, mutant: None,
     } if *shedding == Shedding::default() && servers.iter().any(|server| server.weight > 0))

@@ -43,7 +43,7 @@ fn load(world: &mut World<Node>, rate: f64, until: Time) {
 fn reply_times(world: &mut World<Node>, times: &[Time]) -> Vec<Time> {
     for time in times {
         world.run_until(time * MS).unwrap();
-        world.call(CLIENT, Call::Request { key: None }).unwrap();
+        world.call(CLIENT, Call::Request { key: None, demand: None, body: Value::Null }).unwrap();
     }
     world.run_until(Time::MAX).unwrap();
     world.history().ops().iter().map(|op| op.answer.as_ref().unwrap().0 / MS).collect()

@@ -409,9 +409,9 @@ pub enum Call {
     /// Adds variables and locks. Must be called on all machines at the same instant.
     Declare {
         /// The variables, each with the address of its 8 bytes.
-        variables: Vec<(Arc<str>, u64)>,
+        variables: Box<[(Arc<str>, u64)]>,
         /// The names of the locks.
-        locks: Vec<Arc<str>>,
+        locks: Box<[Arc<str>]>,
     },
 }
 

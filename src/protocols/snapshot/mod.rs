@@ -410,9 +410,6 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     fn on_result(&mut self, cx: &mut Cx<'_, Self>, result: distlab_sim::joining::CallResult) {
         self.step(cx, |inner, cx| inner.on_result(cx, result));
     }
-    fn relays(&self) -> bool {
-        self.inner.relays()
-    }
     fn describe(call: &P::Call, reply: Option<&P::Reply>) -> Operation {
         P::describe(call, reply)
     }

@@ -11,13 +11,13 @@ use distlab_live::router;
 use distlab_protocols::snapshot::{self, Snapshot};
 use distlab_protocols::sockets::Packet;
 use distlab_protocols::{
-    AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyTimer, AnyWrite, CompactCall, CompactReply, Embedder, Relayed,
+    AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyTimer, AnyWrite, CompactCall, CompactReply, Embedder,
 };
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::class::HandlerError;
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
-use distlab_sim::joining::{CallResult, Carriers, Envelope, kv_request_list, request_list};
+use distlab_sim::joining::{CallResult, Envelope, Envelopes};
 use distlab_sim::{
     Broken, Cx, Effect, Fingerprint, Json, KvRequest, Monitor, NodeId, NodeView, OpId, Operation, Outcome,
     Part, Protocol, Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage,
@@ -25,7 +25,6 @@ use distlab_sim::{
 };
 use pyo3::prelude::*;
 
-use super::bodies;
 use super::context::{HandlerEnv, with_env};
 use super::host::HostNode;
 use super::lying;
@@ -35,7 +34,7 @@ use super::node::{Answer, PyNode};
 /// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
 /// variants.
 macro_rules! either {
-    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))? $(; $External:ident $(($external:ty))? $(, $Joined:ident($(#[$attribute:meta])* $joined:ty))*)?) => {
+    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))? $(; $External:ident $(($external:ty))? $(, $Joined:ident($joined:ty))?)?) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -54,17 +53,17 @@ macro_rules! either {
             $Host($host),)?
             $(/// Belongs to a program in another process.
             $External $(($external))?,
-            $(/// Belongs to a joined world: see `bodies.rs`.
-            $Joined($(#[$attribute])* $joined),)*)?
+            $(/// Belongs to a call between the parts of a joined world.
+            $Joined($joined),)?)?
         }
     };
 }
 
 either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor>, Host(HostNode); External }
-either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet); External(router::Line), Envelope(Envelope), WithBody(Box<(AnyMsg, bodies::Body)>) }
+either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet); External(router::Line), Envelope(Envelope) }
 either! { /** A timer. */ Timer {} AnyTimer, Plain }
-either! { /** A client request. */ Call {} CompactCall, Plain; External(router::Request), WithBody(#[serde(with = "bodies::interned")] Relayed) }
-either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } CompactReply, Answer; External(router::Response), WithBody(Arc<(CompactReply, Value)>) }
+either! { /** A client request. */ Call {} CompactCall, Plain; External(router::Request) }
+either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } CompactReply, Answer; External(router::Response) }
 either! { /** A disk. */ #[derive(Default)] Disk { /** Not yet initialized. */ #[default] Blank, } AnyDisk, Whole<Plain> }
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 
@@ -100,10 +99,14 @@ impl Embedder for Actor {
 fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
     match msg {
         Msg::Builtin(msg) => Some(msg),
-        Msg::WithBody(both) => Some(&both.0),
         Msg::Python(_) | Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => None,
         Msg::Snapshot(msg) => msg.application().and_then(builtin_message),
     }
+}
+
+#[inline(always)] // the engine would not inline a closure
+fn envelope(msg: &Msg) -> Option<&Envelope> {
+    if let Msg::Envelope(envelope) = msg { Some(envelope) } else { None }
 }
 
 /// Maps the messages, timers, replies and writes of a Python node to those of an `Actor`.
@@ -239,8 +242,9 @@ impl Actor {
                 cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg));
             }
             (Self::Host(host), msg) => host.on_message(cx, msg),
-            (_, Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_))
-            | (Self::External, _) => cx.note("foreign message", 0),
+            (_, Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_)) | (Self::External, _) => {
+                cx.note("foreign message", 0)
+            }
             // A node without a recorder receives only the application's messages.
             (node, Msg::Snapshot(msg)) => match *msg {
                 snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => node.on_message(cx, from, msg),
@@ -286,7 +290,7 @@ impl Protocol for Actor {
     type Monitor = ActorMonitor;
     const TRACES_DETAILS: bool = true;
     const PACKS_HISTORY: bool = true;
-    const CARRIERS: Option<Carriers<Self>> = Some(bodies::CARRIERS);
+    const ENVELOPES: Option<Envelopes<Self>> = Some(Envelopes { seal: Msg::Envelope, open: envelope });
 
     fn format(&self) -> Disk {
         match self {
@@ -310,7 +314,7 @@ impl Protocol for Actor {
             (Self::Builtin(node), Msg::Builtin(msg)) => node.accepts_message(msg),
             (Self::Builtin(_), Msg::Python(_) | Msg::Packet(_) | Msg::External(_))
             | (Self::Python(_), Msg::Builtin(_))
-            | (_, Msg::Envelope(_) | Msg::WithBody(_)) => false,
+            | (_, Msg::Envelope(_)) => false,
             (_, Msg::Snapshot(msg)) => msg.application().is_none_or(|msg| self.accepts_message(msg)),
             _ => true,
         }
@@ -336,10 +340,6 @@ impl Protocol for Actor {
         let Self::Builtin(node) = self else { return self.on_other_message(cx, from, msg) };
         match msg {
             Msg::Builtin(msg) => node.on_message_in(cx, from, msg),
-            Msg::WithBody(both) => {
-                let (msg, body) = *both;
-                cx.with_body(&body.0, |cx| node.on_message_in(cx, from, msg));
-            }
             msg => self.on_other_message(cx, from, msg),
         }
     }
@@ -356,9 +356,6 @@ impl Protocol for Actor {
         match (self, call) {
             (Self::Snapshot(node), call) => cx.lift(&SNAPSHOT, |cx| node.on_call(cx, op, call)),
             (Self::Builtin(node), Call::Builtin(call)) => node.on_call_in(cx, op, call),
-            (Self::Builtin(node), Call::WithBody(relayed)) => {
-                cx.with_body(&relayed.body, |cx| node.on_call_in(cx, op, relayed.call()));
-            }
             (Self::Python(node), Call::Python(call)) => cx.lift(&PYTHON, |cx| node.on_call(cx, op, call)),
             (Self::Host(host), Call::Python(call)) => host.on_call(cx, op, call),
             _ => cx.reply(op, Reply::Foreign),
@@ -453,7 +450,7 @@ impl Protocol for Actor {
     fn traced_message(msg: &Msg) -> Option<Msg> {
         match msg {
             Msg::Builtin(msg) => AnyNode::traced_message(msg).map(Msg::Builtin),
-            Msg::Python(_) | Msg::Envelope(_) | Msg::WithBody(_) => Some(msg.clone()),
+            Msg::Python(_) | Msg::Envelope(_) => Some(msg.clone()),
             Msg::Snapshot(control) => Snapshot::<Self>::traced_message(control).map(Msg::from),
             Msg::Packet(_) | Msg::External(_) => None,
         }
@@ -487,11 +484,6 @@ impl Protocol for Actor {
     }
     fn compose(&self, request: &Request) -> Option<Call> {
         match self {
-            Self::Builtin(node) if node.relays() => {
-                let call = node.compose(request)?;
-                let request = request_list(request, AnyNode::describe(&call, None).key);
-                Some(bodies::call_with(call.into(), Value::List(request)))
-            }
             Self::Builtin(node) => node.compose(request).map(|call| Call::Builtin(call.into())),
             Self::Python(node) => node.compose(request).map(Call::Python),
             Self::Snapshot(node) => node.compose(request),
@@ -501,32 +493,22 @@ impl Protocol for Actor {
     }
     fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
         match self.core() {
-            Self::Builtin(node) if node.relays() => {
-                self.compose_list(&Value::List(kv_request_list(request)?))
-            }
             Self::Builtin(node) => node.compose_kv(request).map(|call| Call::Builtin(call.into())),
             node => node.python()?.compose_kv(request).map(Call::Python),
         }
     }
     fn compose_list(&self, request: &Value) -> Option<Call> {
         match self {
-            Self::Builtin(node) if node.relays() => {
-                Some(bodies::call_with(node.compose_list(request)?.into(), request.clone()))
-            }
             Self::Builtin(node) => Some(Call::Builtin(node.compose_list(request)?.into())),
             node => node.python()?.compose_list(request).map(Call::Python),
         }
     }
     fn result(call: &Call, reply: &Reply) -> Value {
         match (call, reply) {
-            (_, Reply::WithBody(both)) => both.1.clone(),
             (Call::Builtin(call), Reply::Builtin(reply)) => call.result(reply),
             (Call::Python(call), Reply::Python(reply)) => PyNode::result(call, reply),
             _ => Value::Null,
         }
-    }
-    fn relays(&self) -> bool {
-        matches!(self, Self::Builtin(node) if node.relays())
     }
     fn on_result(&mut self, cx: &mut Cx<'_, Self>, result: CallResult) {
         match self {
@@ -537,7 +519,6 @@ impl Protocol for Actor {
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         match (call, reply) {
-            (Call::WithBody(relayed), _) => bodies::describe(&relayed.body, reply),
             (Call::Builtin(call), Some(Reply::Builtin(reply))) => call.describe(Some(reply)),
             (Call::Builtin(call), _) => call.describe(None),
             (Call::Python(call), Some(Reply::Python(reply))) => PyNode::describe(call, Some(reply)),
@@ -549,9 +530,6 @@ impl Protocol for Actor {
     fn changed(msg: &Msg, path: &str, value: &Json) -> Result<Msg, String> {
         match msg {
             Msg::Builtin(msg) => AnyNode::changed(msg, path, value).map(Msg::Builtin),
-            Msg::WithBody(both) => {
-                Ok(Msg::WithBody(Box::new((AnyNode::changed(&both.0, path, value)?, both.1.clone()))))
-            }
             Msg::Python(msg) => lying::changed(msg, path, value).map(Msg::Python),
             Msg::Snapshot(msg) => Snapshot::<Self>::changed(msg, path, value).map(Msg::from),
             Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => lie::changed(msg, path, value),
@@ -562,7 +540,7 @@ impl Protocol for Actor {
             Msg::Builtin(msg) => AnyNode::slight_lies(msg).into_iter().map(Msg::Builtin).collect(),
             Msg::Python(msg) => lying::slight(msg).into_iter().map(Msg::Python).collect(),
             Msg::Snapshot(msg) => Snapshot::<Self>::slight_lies(msg).into_iter().map(Msg::from).collect(),
-            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_) => lie::slight(msg),
+            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => lie::slight(msg),
         }
     }
     fn slight_lie(msg: &Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg> {
@@ -573,9 +551,7 @@ impl Protocol for Actor {
                 (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
             }
             Msg::Snapshot(msg) => Snapshot::<Self>::slight_lie(msg, below).map(Msg::from),
-            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_) => {
-                lie::one_slight(msg, below)
-            }
+            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => lie::one_slight(msg, below),
         }
     }
     fn own_lie(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
@@ -589,7 +565,7 @@ impl Protocol for Actor {
             Msg::Builtin(msg) => AnyNode::weight(msg),
             Msg::Python(msg) => PyNode::weight(msg),
             Msg::Snapshot(msg) => Snapshot::<Self>::weight(msg),
-            Msg::Envelope(_) | Msg::WithBody(_) => None,
+            Msg::Envelope(_) => None,
             Msg::Packet(packet) => Some(packet.size()),
             Msg::External(line) => Some(line.text.len() as u64),
         }
@@ -598,7 +574,6 @@ impl Protocol for Actor {
     fn sharing_hash_of_call(call: &Call) -> Option<u64> {
         match call {
             Call::Builtin(call) => call.sharing_hash(),
-            Call::WithBody(relayed) => Some(relayed.sharing_hash()),
             Call::Python(call) => Some(Fingerprint::of(call)),
             Call::External(_) => None,
         }
@@ -607,7 +582,6 @@ impl Protocol for Actor {
     fn sharing_hash_of_reply(reply: &Reply) -> Option<u64> {
         match reply {
             Reply::Builtin(reply) => reply.sharing_hash(),
-            Reply::WithBody(both) => Some(both.0.sharing_hash()? ^ Fingerprint::of(&both.1)),
             Reply::Python(reply) => Some(Fingerprint::of(reply)),
             Reply::Foreign | Reply::External(_) => None,
         }
@@ -615,7 +589,6 @@ impl Protocol for Actor {
     fn outcome(reply: &Reply) -> Outcome {
         match reply {
             Reply::Builtin(reply) => reply.outcome(),
-            Reply::WithBody(both) => both.0.outcome(),
             Reply::Python(reply) => PyNode::outcome(reply),
             Reply::External(reply) => reply.info,
             Reply::Foreign => Outcome::Fail,

@@ -3,7 +3,6 @@
 #![allow(missing_docs)] // only the bindings use this crate
 
 mod actor;
-mod bodies;
 mod codec;
 mod context;
 mod explore;

@@ -55,7 +55,6 @@ pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
                     Some(Msg::Builtin(from_python(&falsified, Some(env.names_at(to)), "message")?))
                 }
                 Msg::Python(_) => Some(Msg::Python(Plain::encode(&falsified, "message")?)),
-                Msg::WithBody(_) => Some(shown::read_message_with_body(&falsified, env.names_at(to))?),
                 Msg::Envelope(_) => Some(Msg::Envelope(from_python(&falsified, None, "message")?)),
                 Msg::Snapshot(_) | Msg::Packet(_) | Msg::External(_) => None,
             })

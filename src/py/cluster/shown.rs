@@ -2,13 +2,12 @@
 //! values for Python nodes.
 use distlab_protocols::snapshot;
 use distlab_py_convert::bridge::parts::pick;
-use distlab_py_convert::bridge::{Error, Names, Selection, from_python, parts_to_python, to_python};
-use distlab_sim::{Protocol, Value, label};
+use distlab_py_convert::bridge::{Error, Names, Selection, parts_to_python, to_python};
+use distlab_sim::{Protocol, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use super::actor::{Actor, Call, Disk, Msg, Reply, Timer};
-use super::bodies::{BODY, Body};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -21,31 +20,7 @@ pub fn msg<'py>(py: Python<'py>, names: &Names, msg: &Msg) -> PyResult<Object<'p
         Msg::Packet(packet) => to_python(py, Some(names), packet),
         Msg::External(line) => json(py, &line.text),
         Msg::Envelope(envelope) => to_python(py, None, envelope),
-        Msg::WithBody(both) => with_body(to_python(py, Some(names), &both.0)?, &both.1.0),
     }
-}
-
-/// Adds a body to the dict of a built-in message, call or reply.
-fn with_body<'py>(shown: Object<'py>, body: &Value) -> PyResult<Object<'py>> {
-    shown.set_item(BODY, distlab_py_convert::value::object(shown.py(), body)?)?;
-    Ok(shown)
-}
-
-/// Reads what [`with_body`] returns.
-pub fn read_with_body<T: serde::de::DeserializeOwned>(
-    shown: &Object<'_>,
-    names: &Names,
-    root: &str,
-) -> PyResult<(T, Value)> {
-    let rest = shown.cast::<PyDict>()?.copy()?;
-    let body = from_python(&rest.call_method1("pop", (BODY, None::<()>))?, None, root)?;
-    Ok((from_python(&rest, Some(names), root)?, body))
-}
-
-/// Like [`read_with_body`], for a message.
-pub fn read_message_with_body(shown: &Object<'_>, names: &Names) -> PyResult<Msg> {
-    let (msg, body) = read_with_body(shown, names, "message")?;
-    Ok(Msg::WithBody(Box::new((msg, Body(body)))))
 }
 
 /// Converts JSON text.
@@ -74,7 +49,6 @@ pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object
         Call::Builtin(call) => to_python(py, Some(names), call),
         Call::Python(call) => call.decode(py),
         Call::External(call) => json(py, &call.text),
-        Call::WithBody(relayed) => with_body(to_python(py, Some(names), &relayed.call())?, &relayed.body),
     }
 }
 
@@ -114,7 +88,6 @@ pub fn reply<'py>(py: Python<'py>, names: &Names, reply: &Reply) -> PyResult<Obj
         Reply::Builtin(reply) => to_python(py, Some(names), reply),
         Reply::Python(reply) => reply.value.decode(py),
         Reply::External(reply) => json(py, &reply.text),
-        Reply::WithBody(both) => with_body(to_python(py, Some(names), &both.0)?, &both.1),
         Reply::Foreign => Ok(PyString::intern(py, "foreign").into_any()),
     }
 }

@@ -33,10 +33,14 @@ pub fn bytes<'py, T: Serialize + Sync + ?Sized>(
 
 /// Deserializes the output of [`save`].
 pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
+    load_body(kind, saved, &body(kind, saved)?)
+}
+
+/// Like [`load`], given the body of the file.
+pub fn load_body<T: DeserializeOwned>(kind: &str, saved: &[u8], body: &[u8]) -> PyResult<T> {
     let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
-    let body = body(kind, saved)?;
     let mut room = Ok(());
-    let read = distlab_data::read_within(&body, &mut |bytes| {
+    let read = distlab_data::read_within(body, &mut |bytes| {
         room = room::require(bytes, LOADING);
         room.is_ok()
     });
@@ -65,6 +69,6 @@ pub fn read<T: DeserializeOwned>(kind: &str, body: &[u8]) -> PyResult<T> {
     distlab_data::read(body).map_err(|error| unreadable(kind, &error))
 }
 
-fn unreadable(kind: &str, error: &distlab_data::Error) -> PyErr {
+pub fn unreadable(kind: &str, error: &distlab_data::Error) -> PyErr {
     SaveFileError::new_err(format!("this saved {kind} cannot be read: {error}"))
 }

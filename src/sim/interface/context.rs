@@ -15,7 +15,6 @@ use crate::machine::file_system::{DiskConditions, FileSystemCall};
 use crate::random::distribution::Distribution;
 use crate::random::random_duration::RandomDuration;
 use crate::recorders::node_load::LoadReport;
-use crate::values::value::Value;
 
 /// The engine behind a [`Cx`], which executes the effects of a handler.
 pub trait Backend<P: Protocol> {
@@ -114,8 +113,6 @@ pub struct Cx<'a, P: Protocol> {
     logs_writes: bool,
     /// If set, writes only increment this counter and are not reported to the backend.
     writes: Option<&'a Cell<u64>>,
-    /// The [body](super::joining::Carriers) of the input.
-    body: &'a Value,
     disk: &'a mut P::Disk,
     backend: &'a mut dyn Backend<P>,
 }
@@ -131,7 +128,6 @@ impl<'a, P: Protocol> Cx<'a, P> {
             remarks,
             logs_writes: false,
             writes: None,
-            body: &Value::Null,
             disk,
             backend,
         }
@@ -390,23 +386,6 @@ impl<'a, P: Protocol> Cx<'a, P> {
         self.backend.calls()
     }
 
-    /// Returns the [body](super::joining::Carriers) of the input being handled.
-    #[doc(hidden)]
-    pub fn body(&self) -> &'a Value {
-        self.body
-    }
-
-    /// Runs `handler` for an input that has a [body](super::joining::Carriers).
-    #[doc(hidden)]
-    #[inline(always)]
-    pub fn with_body(&mut self, body: &Value, handler: impl FnOnce(&mut Cx<'_, P>)) {
-        let Self { id, now, remarks, logs_writes, writes, .. } = *self;
-        let (clock_read, disk, backend) = (self.clock_read.clone(), &mut *self.disk, &mut *self.backend);
-        let mut cx = Cx { id, now, clock_read, remarks, logs_writes, writes, body, disk, backend };
-        handler(&mut cx);
-        self.clock_read = cx.clock_read;
-    }
-
     /// Runs `body` in the context of the sub-protocol `Q`, wrapping its effects as `part` describes. This is
     /// how protocols are composed, and how one world runs different protocols.
     pub fn lift<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
@@ -442,7 +421,6 @@ impl<'a, P: Protocol> Cx<'a, P> {
             remarks,
             logs_writes: self.logs_writes,
             writes: self.writes,
-            body: self.body,
             disk,
             backend: &mut lifted,
         };

@@ -65,15 +65,12 @@ pub enum Origin {
     },
 }
 
-/// The ways in which the messages and replies of `P` carry envelopes and *bodies*. A body is a request or a
-/// result that travels beside a message whose released type has no field for it. Null means none. `P` hands
-/// the body of an input to its handler with [`Cx::with_body`](crate::Cx::with_body).
-#[allow(missing_docs)]
-pub struct Carriers<P: Protocol> {
+/// The functions by which the messages of `P` carry envelopes.
+pub struct Envelopes<P: Protocol> {
+    /// Returns the message that carries an envelope.
     pub seal: fn(Envelope) -> P::Msg,
-    pub envelope: fn(&P::Msg) -> Option<&Envelope>,
-    pub message_with: fn(P::Msg, Value) -> P::Msg,
-    pub reply_with: fn(P::Reply, Value) -> P::Reply,
+    /// Returns the envelope that a message carries, if it does.
+    pub open: fn(&P::Msg) -> Option<&Envelope>,
 }
 
 /// A handler's access to the other parts of its world.
@@ -90,8 +87,6 @@ pub trait Calls {
     fn context(&mut self) -> CallContext {
         CallContext::default()
     }
-    /// Sets the body of the handler's next message or reply.
-    fn attach(&mut self, body: &Value);
     /// Injects a fault of this node once the handler has returned, and repairs it after `duration` if that is given.
     fn inject(&mut self, _fault: Fault, _duration: Option<Time>) {}
 }
@@ -203,7 +198,15 @@ fn parse(request: &Value) -> Option<Parsed> {
         ("peek", [] | [Value::Null]) => (only(Verb::Peek), null),
         _ => return None,
     };
-    Some(Parsed::Ordinary(Request { kind, key, others, value: value.clone(), count }))
+    Some(Parsed::Ordinary(Request {
+        kind,
+        key,
+        others,
+        value: value.clone(),
+        count,
+        demand: None,
+        has_key: true,
+    }))
 }
 
 type Key = Arc<str>;

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::context::Cx;
 use super::ids::{NodeId, OpId, Reading, Time};
-use super::joining::{self, CallResult, Carriers};
+use super::joining::{self, CallResult, Envelopes};
 use super::monitor::Monitor;
 use super::operation::{KvRequest, Operation, Outcome, Request};
 use super::storage::Storage;
@@ -286,7 +286,7 @@ pub trait Protocol: Data {
 
     /// Set if worlds of this protocol can be [joined](joining).
     #[doc(hidden)]
-    const CARRIERS: Option<Carriers<Self>> = None;
+    const ENVELOPES: Option<Envelopes<Self>> = None;
     /// Like [`compose`](Self::compose), for a request from another part.
     #[doc(hidden)]
     fn compose_list(&self, request: &Value) -> Option<Self::Call> {
@@ -300,11 +300,6 @@ pub trait Protocol: Data {
     /// Called when the result of a [call](Calls::call) to another part arrives.
     #[doc(hidden)]
     fn on_result(&mut self, _cx: &mut Cx<'_, Self>, _result: CallResult) {}
-    /// Returns `true` if the node's calls need their whole request as a [body](Carriers), to pass it on.
-    #[doc(hidden)]
-    fn relays(&self) -> bool {
-        false
-    }
 }
 
 /// A node's estimate of the current time.

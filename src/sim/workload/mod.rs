@@ -2,6 +2,7 @@
 //! world: the caller schedules what they return.
 mod keys;
 mod kv;
+mod migrations;
 mod mix;
 mod schedule;
 
@@ -304,8 +305,10 @@ impl Generator {
     /// Generates the next ordinary request in place, with the given kind if there is one.
     fn draw_request(&mut self, kind: Option<Access>) -> &mut Request {
         let Some(timetable) = &self.timetable else { return self.complete(kind, None) };
-        let (recorded, key) = timetable.request(self.row, &mut self.requests);
+        let (recorded, key, demand) = timetable.request(self.row, &mut self.requests);
         self.row += 1;
+        (self.request.demand, self.request.has_key) = (demand, key.is_some() || demand.is_none());
+        let key = key.or_else(|| demand.map(|_| Arc::default()));
         self.complete(kind.or(recorded), key)
     }
 
@@ -468,8 +471,6 @@ impl TryFrom<Saved> for Generator {
         }
         let timetable = schedule.map(|it| Timetable::new(it, &workload)).transpose()?;
         let (kinds, keys) = (workload.mix.kinds(), KeySource::new(workload.keys.clone(), keys));
-        let (key, others) = Default::default();
-        let request = Request { kind: Access::Read, key, others, value: Value::Null, count: 1 };
         Ok(Self {
             workload,
             times: saved.times,
@@ -479,7 +480,7 @@ impl TryFrom<Saved> for Generator {
             arrivals: saved.arrivals,
             next_value: saved.next_value,
             commanded: saved.commanded,
-            request,
+            request: Request::default(),
             timetable,
             expected,
             row: saved.row,

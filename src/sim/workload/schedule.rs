@@ -9,7 +9,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::Workload;
 use crate::Time;
-use crate::interface::operation::{Access, Verb};
+use crate::interface::operation::{Access, Demand, Verb};
 use crate::invalid::Invalid;
 use crate::random::distribution::{Distribution, rounded};
 use crate::random::rng::Rng;
@@ -60,6 +60,14 @@ pub struct RequestTrace {
     pub kinds: Vec<u32>,
     /// The kinds of request that occur.
     pub distinct_kinds: Vec<Access>,
+    /// For each request, its [`Demand::cost`]. With one of these four columns, missing keys are not generated.
+    pub costs: Vec<Option<Time>>,
+    /// For each request, its [`Demand::priority`].
+    pub priorities: Vec<Option<i32>>,
+    /// For each request, its [`Demand::class`].
+    pub classes: Vec<Option<u32>>,
+    /// For each request, its [`Demand::idempotent`].
+    pub idempotent: Vec<Option<bool>>,
 }
 
 impl Schedule {
@@ -141,6 +149,19 @@ impl RateCurve {
 }
 
 impl RequestTrace {
+    fn demand_lengths(&self) -> [usize; 4] {
+        [self.costs.len(), self.priorities.len(), self.classes.len(), self.idempotent.len()]
+    }
+
+    fn demand(&self, row: usize) -> Option<Demand> {
+        (self.demand_lengths() != [0; 4]).then(|| Demand {
+            cost: self.costs.get(row).copied().flatten(),
+            priority: self.priorities.get(row).copied().flatten(),
+            class: self.classes.get(row).copied().flatten(),
+            idempotent: self.idempotent.get(row).copied().flatten(),
+        })
+    }
+
     fn check(&self, workload: &Workload) -> Result<(), Invalid> {
         if self.times.is_empty() || !self.times.is_sorted() {
             let times = format!("{} times", self.times.len());
@@ -156,6 +177,11 @@ impl RequestTrace {
                 let indices = format!("{} indices", column.len());
                 return Err(Invalid::new(name, indices, "none, or a valid index for each time"));
             }
+        }
+        if let Some(length) =
+            self.demand_lengths().iter().find(|length| ![0, self.times.len()].contains(length))
+        {
+            return Err(Invalid::new("trace", format!("{length} demands"), "none, or one for each time"));
         }
         if workload.commands.is_empty() && self.distinct_kinds.contains(&Access::Only(Verb::Command)) {
             return Err(Invalid::new("commands", "none", "one or more if the trace has commands"));
@@ -204,13 +230,17 @@ impl Timetable {
         }
     }
 
-    /// Returns the recorded kind and key of request number `row`, or in a sample those of a random request.
-    pub(super) fn request(&self, row: u64, rng: &mut Rng) -> (Option<Access>, Option<Arc<str>>) {
-        let Some(trace) = self.trace() else { return (None, None) };
+    /// Returns the recorded kind, key and demand of request number `row`, or in a sample those of a random request.
+    pub(super) fn request(
+        &self,
+        row: u64,
+        rng: &mut Rng,
+    ) -> (Option<Access>, Option<Arc<str>>, Option<Demand>) {
+        let Some(trace) = self.trace() else { return (None, None, None) };
         let is_sample = matches!(*self.schedule, Schedule::Sample { .. });
-        let row = if is_sample { rng.below(trace.times.len() as u64) } else { row };
-        let kind = trace.kinds.get(row as usize).map(|&index| trace.distinct_kinds[index as usize]);
-        (kind, trace.keys.get(row as usize).map(|&index| self.keys[index as usize].clone()))
+        let row = if is_sample { rng.below(trace.times.len() as u64) } else { row } as usize;
+        let kind = trace.kinds.get(row).map(|&index| trace.distinct_kinds[index as usize]);
+        (kind, trace.keys.get(row).map(|&index| self.keys[index as usize].clone()), trace.demand(row))
     }
 
     /// Draws a recorded key that is not in `taken`, in proportion to its requests. If 100 draws find none,

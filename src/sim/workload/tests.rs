@@ -232,6 +232,7 @@ fn an_invalid_schedule_is_refused() {
         (Schedule::Trace(RequestTrace { times: vec![2, 1], ..trace() }), "trace"),
         (Schedule::Trace(RequestTrace { clients: vec![0, 4], ..trace() }), "trace.clients"),
         (Schedule::Trace(RequestTrace { keys: vec![0, 0], ..trace() }), "trace.keys"),
+        (Schedule::Trace(RequestTrace { priorities: vec![None], ..trace() }), "trace"),
         (
             Schedule::Trace(RequestTrace { distinct_kinds: vec![Access::Only(Verb::Command)], ..trace() }),
             "commands",

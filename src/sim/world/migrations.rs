@@ -3,6 +3,7 @@
 //! Two things cannot be restored. The queued jobs of a world of 0.3.0 or earlier are not in its backlogs, so they keep
 //! their ends under a new slowdown. The parts of a joined world of 0.5.0 have no counters.
 use crate::recorders::timeline::ChangeKind;
+use crate::workload::RequestTrace;
 use crate::world::World;
 use crate::{Input, Protocol, Storage};
 
@@ -32,6 +33,16 @@ impl<P: Protocol> World<P> {
         self.nodes
             .iter_mut()
             .map(|node| (&node.content, node.machine.disk.undo.iter_mut().map(|(_, write)| write)))
+    }
+
+    /// Lets `migrate` change the trace of each workload that has a client for which `is_selected` holds.
+    pub fn migrate_traces(&mut self, is_selected: fn(&P) -> bool, migrate: fn(&mut RequestTrace)) {
+        for generator in &mut self.core.loads {
+            let mut clients = generator.workload().clients.iter().filter_map(|id| self.nodes.get(id.index()));
+            if clients.any(|client| is_selected(&client.spawned)) {
+                generator.migrate_trace(migrate);
+            }
+        }
     }
 
     /// Up to 0.3.0, a node that was started during a pause was up, although its start handler had not run.

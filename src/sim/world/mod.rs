@@ -591,7 +591,7 @@ impl<P: Protocol> Core<P> {
     fn invoke(&mut self, op: Op<P>) -> OpId {
         self.metrics.calls += 1;
         let id = self.history.invoke(op);
-        if const { P::CARRIERS.is_some() } && self.joined.is_some() {
+        if const { P::ENVELOPES.is_some() } && self.joined.is_some() {
             self.invoke_in_part(id);
         }
         id

@@ -73,7 +73,7 @@ def test_committed_fingerprint_of_a_system():
     )
     site.workload(rate=100, keys=dl.Zipf(100), reads=0.8)
     site.nemesis("crash", "partition", "lossy", until="4s")
-    assert hex(site.run(until="5s").fingerprint) == "0x5605f17b2442b5d2"
+    assert hex(site.run(until="5s").fingerprint) == "0x6225fa15c7977bf4"
 
 
 async def echoing_server():

@@ -123,7 +123,8 @@ def test_a_diagram_has_guests_at_their_hosts_and_the_names_of_each_part():
     assert trace.rows() == site.trace.rows()
     sent = {row["id"]: row["node"] for row in trace.rows("send") if row["node"] == "cache.lb0"}
     forward, response = map(payloads_of(trace, sent)[0].get, sent)
-    assert list(forward["body"]) == ["write", "x", 7] and response["load_balancer"]["response"]["server"] == "m"
+    assert list(forward["load_balancer"]["forward"]["details"]["body"]) == ["write", "x", 7]
+    assert response["load_balancer"]["response"]["server"] == "m"
     site.crash("web.s0").run_for("1s").recover("web.s0").isolate("cache.m").run_for("1s")
     assert labels(dl.plot.timeline(site)) == site.nodes
 

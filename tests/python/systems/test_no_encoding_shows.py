@@ -1,4 +1,4 @@
-"""Tests that no view shows how the core encodes the demands of a pool's requests, or the values of users."""
+"""Tests that no view shows how the core encodes the values of users, and that the demands of requests are fields."""
 
 import re
 from dataclasses import replace
@@ -72,8 +72,11 @@ def test_no_view_shows_an_encoding(make):
 
 def test_costs_and_priorities_are_fields_and_a_cancellation_is_a_message():
     sent = messages(cluster := pool())
-    mine = {(kind, fields["cost"], fields["priority"]) for kind, fields in sent if fields.get("key") == "mine"}
-    assert mine == {("request", 5_000_000, -1), ("forward", 5_000_000, -1)}
+    mine = [(kind, fields["details"]) for kind, fields in sent if fields.get("key") == "mine"]
+    assert {(kind, details["cost"], details["priority"]) for kind, details in mine} == {
+        ("request", 5_000_000, -1),
+        ("forward", 5_000_000, -1),
+    }
     assert dict(sent)["cancel"].keys() == {"id", "op", "incarnation"}
     assert "cancel" in {row["label"] for row in cluster.trace.rows()}
     assert "'a', cost 0.005 s, priority 3:" in repr(cluster.request("a", cost="5ms", priority=3))
@@ -96,15 +99,17 @@ def test_a_key_that_begins_with_nul_stays_text(key):
     cluster.workload(trace=trace)
     cluster.workload(trace=trace, priority=1)
     cluster.load(dl.Workload(["c0"], trace=trace))
-    assert [(fields["key"], fields["cost"]) for kind, fields in messages(cluster) if kind == "forward"] == [
-        (key, None)
-    ] * 5
+    forwards = [fields for kind, fields in messages(cluster) if kind == "forward"]
+    assert [(fields["key"], (fields["details"] or {}).get("cost")) for fields in forwards] == [(key, None)] * 5
     assert [(op.key, op.status) for op in cluster.history] == [(key, "ok")] * 5
 
 
-def test_a_call_in_a_released_plan_keeps_its_cost():
-    op = pool().call("c0", {"load_balancer": {"request": {"key": "\0,7,1\0a"}}})
-    assert op._row["call"] == {"load_balancer": {"request": {"key": "a", "cost": 7, "priority": 1}}}
+@pytest.mark.parametrize(("drop_expired", "time_left"), [(False, None), (True, 10_000_000)])
+def test_a_forward_has_the_rest_of_its_timeout_only_if_servers_use_it(drop_expired, time_left):
+    cluster = dl.LoadBalancer(1, timeout="10ms", drop_expired=drop_expired)
+    cluster.request()
+    found = dict(messages(cluster))["forward"]["details"]
+    assert (found and found["time_left"]) == time_left
 
 
 def test_a_state_that_is_read_and_written_back_continues_the_same():
@@ -114,10 +119,11 @@ def test_a_state_that_is_read_and_written_back_continues_the_same():
     assert edited.run(until="1s").fingerprint == queue().run(until="1s").fingerprint
 
 
-def test_runs_with_sizes_and_rules_for_forwards_keep_their_released_fingerprint():
-    cluster = pool(network=dl.Network(bandwidth="1MB/s"), service={"*": {"forward": "0.1ms", "*": 0}})
-    cluster.omit("s1", receive=0.3, kind="forward")
-    assert cluster.run(until="3s").fingerprint == 7376034723680543354
+def test_a_fault_of_forwards_applies_to_cancellations_too():
+    cluster = dl.LoadBalancer(2, work="10ms", **HEDGING)
+    cluster.request()
+    cluster.run_for("5ms").omit("s1", receive=1, kind="forward").run()
+    assert (cluster.served(), cluster.cancelled()) == ({"s0": 1, "s1": 1}, {"s0": 0, "s1": 0})
 
 
 def test_a_fault_can_drop_only_cancellations():

@@ -14,24 +14,27 @@ from typing import TYPE_CHECKING, Any
 
 from ..._core import decode
 from ...errors import LiveError, SaveFileError
-from . import Parts, step
+from . import Parts, step, upgrade, version_of
+from .pools import upgraded_json_steps
 
 if TYPE_CHECKING:
     from ...exploring.counterexample import Counterexample
     from ...live.folder import Folder
 
-_PLAN_FORMATS = [f"distlab plan {number}" for number in range(1, 8)]
-"""Each of these formats only adds fields or values to the one before it."""
+_PLAN_FORMATS = [f"distlab plan {number}" for number in range(1, 9)]
+"""Each of these formats adds fields or values to the one before it. Format 8 changes the requests of pools."""
 
 _PLAN_FIELDS = ("faults", "schedule", "variations", "after_repair")
 
 
 def upgraded_plan(saved: Parts) -> Parts:
-    """Return the JSON object of a plan in format 7, if it has an earlier format."""
-    if (found := saved.get("format")) not in _PLAN_FORMATS:
+    """Return the JSON object of a plan in format 8, if it has an earlier format."""
+    if (found := saved.get("format")) not in _PLAN_FORMATS[:-1]:
         return saved
     if found in _PLAN_FORMATS[:3]:  # these allowed other fields, and ignored them
         saved = {name: saved[name] for name in _PLAN_FIELDS if name in saved}
+    if "schedule" in saved:
+        saved = {**saved, "schedule": upgraded_json_steps(saved["schedule"])}
     return {**saved, "format": _PLAN_FORMATS[-1]}
 
 
@@ -61,6 +64,8 @@ def unpickled_counterexample(saved: bytes, known: Parts) -> Counterexample:
 
 def upgraded_counterexample(saved: Parts) -> Parts:
     """Return the parts of a counterexample, with None for the details of a recording that has none."""
+    if (cluster := saved.get("cluster")) is not None:
+        saved = upgrade("counterexample", version_of(cluster), saved)
     if (recording := saved.get("recording")) is not None and len(recording) == 3:
         return {**saved, "recording": (*recording, None)}
     return saved

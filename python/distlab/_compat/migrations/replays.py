@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..._usercode.syntax import parse
 from . import Parts, step
+from .pools import upgraded_code
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
@@ -129,7 +130,7 @@ def upgraded_replay(replay: str, *, serves_again: bool = False) -> str:
         lines = replay.encode().splitlines(keepends=True)
         for number, start, end, text in sorted(edits, reverse=True):
             lines[number - 1] = lines[number - 1][:start] + text + lines[number - 1][end:]
-        return b"".join(lines).decode()
+        return upgraded_code(b"".join(lines).decode())
     return replay
 
 

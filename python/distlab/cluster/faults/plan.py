@@ -68,7 +68,7 @@ Fault = str | Mapping[str, Any]
 
 _Cluster = TypeVar("_Cluster", bound="Cluster")
 
-FORMAT = "distlab plan 7"
+FORMAT = "distlab plan 8"
 
 _FIELDS = ("format", "faults", "schedule", "variations", "after_repair")
 

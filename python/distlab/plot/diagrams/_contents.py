@@ -74,11 +74,6 @@ def note_text(vocabulary: Vocabulary, node: str, label: str, number: int) -> str
     return vocabulary.role(node, label, number) if not text and label in ROLE_NOTES else text
 
 
-def has_body(payload: Any) -> bool:
-    """Return whether a payload is that of a pool in a system, with a request or a result beside it."""
-    return isinstance(payload, dict) and payload.keys() == {"load_balancer", "body"}
-
-
 def payloads_of(trace: Any, senders: Mapping[int, str]) -> tuple[dict[int, Any], str | None]:
     """Return the payloads of the messages with the ids in ``senders``, and the reason if some are missing."""
     if not senders or trace._payloads is None:

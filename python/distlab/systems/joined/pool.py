@@ -155,7 +155,7 @@ class JoinedPool(_Base):
     def _replayed(self, given: Any, trace: RequestTrace | None) -> RequestTrace | None:
         if trace is None:
             return None
-        if trace._distinct("keys") and not given._distinct("keys"):  # costs and priorities travel in the keys
+        if trace._demands and not trace._distinct("keys"):  # such requests get no generated keys
             self._check_keyless("trace", given, "a trace with keys, or no costs and priorities")
         return trace_for_machine(self._spec, trace._made_of(trace._parts() | {"_kinds": given._kinds}))
 

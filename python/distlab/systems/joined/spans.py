@@ -24,7 +24,8 @@ from ...cluster.workloads.walks import legs_of
 from ...distributions import Constant
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
-from ..load_balancer.nodes import PROTOCOL, mean_of
+from ..load_balancer.client import reply_fields
+from ..load_balancer.nodes import mean_of
 from .records import ALWAYS, Integers, PoolLogs, Table, Window
 from .stalls import Stall, Stalls
 
@@ -184,7 +185,7 @@ class Spans:
     def _add_tries(self, span: Span, op: dict[str, Any], end: int, tries: list[_Try]) -> None:
         """Divide a request to a pool. The time before its deciding try counts as retries."""
         logs = self._pools[span.part]
-        reply = next(iter(op["reply"][PROTOCOL].values())) if op["reply"] else {}
+        reply = reply_fields(op["reply"])
         error, count = reply.get("error", ""), reply.get("tries", tries[-1].number if tries else 1)
         span.problem = span.problem if error in ("", "reset", "error") else error.replace("_", " ")
         span.remark = f"{count} tries" if count > 1 else ""

@@ -48,7 +48,7 @@ class PoolRequest(Op):
     """
 
     def _reply_fields(self) -> dict[str, Any]:
-        return {} if self.reply is None else dict(next(iter(self.reply[PROTOCOL].values())))
+        return reply_fields(self.reply)
 
     @property
     def server(self) -> str | None:
@@ -66,7 +66,7 @@ class PoolRequest(Op):
     def __repr__(self) -> str:
         row, tries = self._row, self.tries
         key = "" if row["key"] is None else f" for {row['key']!r}"
-        given = row["call"][PROTOCOL].get("request", {})
+        given = row["call"][PROTOCOL].get("request", {}).get("demand") or {}
         key += "" if given.get("cost") is None else f", cost {units.seconds(given['cost']):g} s"
         key += "" if given.get("priority") is None else f", priority {given['priority']}"
         outcome = f"ok from {self.server}" if self.server else ", ".join(filter(None, (self.status, self.error)))
@@ -103,7 +103,7 @@ class LoadBalancerClient(NodeHandle["Cluster"]):
         if getattr(self._cluster, "_callees", None) is not None:
             if key is None:
                 cast("Any", self._cluster)._check_keyless("key", key, "a key")
-            call["body"] = ["read", key]
+            call[PROTOCOL]["request"]["body"] = ["read", key]
         return PoolRequest(self._cluster, self._cluster.call(self.name, call).number)
 
     def get(self, key: str) -> PoolRequest:
@@ -167,7 +167,7 @@ class LoadBalancerClient(NodeHandle["Cluster"]):
         key = (*request, None)[1]
         if request[0] in ("read", "write"):
             units.text(key, "key")
-        call = request_call(key if isinstance(key, str) else None, None, None) | {"body": deepcopy(list(request))}
+        call = {PROTOCOL: {"request": {"key": key if isinstance(key, str) else None, "body": deepcopy(list(request))}}}
         with units.called("request", "call"):
             return PoolRequest(self._cluster, self._cluster.call(self.name, call).number)
 
@@ -178,7 +178,15 @@ class LoadBalancerClient(NodeHandle["Cluster"]):
 def request_call(key: str | None, cost: Duration | None, priority: int | None) -> dict[str, Any]:
     """Validate a request, and return it as a call for a client."""
     fields: dict[str, Any] = {"key": None if key is None else units.text(key, "key")}
-    if cost is not None or priority is not None or (key or "").startswith("\0"):  # with these fields, any key is text
-        fields["cost"] = None if cost is None else nanoseconds(cost, "cost")
-        fields["priority"] = None if priority is None else read_priority(priority, "priority")
+    if cost is not None or priority is not None:
+        fields["demand"] = {
+            "cost": None if cost is None else nanoseconds(cost, "cost"),
+            "priority": None if priority is None else read_priority(priority, "priority"),
+        }
     return {PROTOCOL: {"request": fields}}
+
+
+def reply_fields(reply: Any) -> dict[str, Any]:
+    """Return the fields of a client's reply, if there is one. For the caller, a rejection is an error response."""
+    fields = {} if reply is None else dict(next(iter(reply[PROTOCOL].values())))
+    return fields | {"error": "error"} if fields.get("error") == "rejected" else fields

@@ -37,7 +37,7 @@ from ..rpc.retry import Retry
 from ..sizes import client_names, limited_names, new_clients
 from .changes import PoolChanges
 from .client import LoadBalancerClient, PoolRequest, request_call
-from .demands import FROM_TRACE, Demands, idempotence, of_keys, of_trace, with_literal_keys
+from .demands import FROM_TRACE, Demands, idempotence, of_keys, of_trace
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .measurements import Measured
 from .nodes import (
@@ -302,7 +302,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     )
     _kept = (
         *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),
-        *("_counts_unread", "_has_default_hit_work", "_is_warmed"),
+        *("_has_default_hit_work", "_is_warmed"),
     )
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
@@ -376,7 +376,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         self._create_nodes(names, None if machine is None else machine_data(machine), options)
         self._hop = hop_latency(stated(options, "network"), stated(options, "service"))
         self._balancer_service = balancer_service(stated(options, "service"), settings.balancers)
-        self._counts_unread, self._has_default_hit_work = True, cache is not None and hit_work is None
+        self._has_default_hit_work = cache is not None and hit_work is None
         self._warn_of_options(given)
 
     def _fit_tolerance(self) -> None:
@@ -563,8 +563,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         Notes
         -----
         Costs and priorities belong to the clients of their workload, which therefore gets new ones. Messages show both
-        as fields, the cost in nanoseconds. A function is called once for each distinct pair of key and kind. A cache
-        hit takes ``hit_work`` whatever its cost.
+        in their ``details``, the cost in nanoseconds. A function is called once for each distinct pair of key and kind.
+        A cache hit takes ``hit_work`` whatever its cost.
 
         Examples
         --------
@@ -642,13 +642,6 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         """Return the settings of the pools that this one's requests may reach, including its own."""
         return [self._settings]
 
-    @journaled
-    def load(self, workload: Workload) -> Load:
-        """Start a workload on client nodes. Returns the running workload."""
-        if (trace := units.instance(workload, "workload", Workload).trace) is not None:
-            workload = replace(workload, trace=with_literal_keys(trace))
-        return super().load(workload)
-
     def _replayed(self, given: Any, trace: RequestTrace | None) -> RequestTrace | None:
         """Return the trace to replay for the ``given`` one. ``trace`` has its demands, but not its kinds."""
         return trace
@@ -678,7 +671,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         warn(RuntimeWarning, "assumed costs", doubt)
         methods = self._methods(trace, options["keys"])
         if cost is None and priority is None and not uses_column and not methods:
-            return Demands(None, with_literal_keys(trace.without("kinds", "costs")), (0.0, 0.0))
+            return Demands(None, trace.without("kinds", "costs"), (0.0, 0.0))
         if options["keys"] is not None:
             raise ParameterError("keys", options["keys"], "None with costs or priorities: give the trace its keys")
         if uses_column and cost is None and trace._has_logged_costs and self._settings.cores:
@@ -686,7 +679,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         return of_trace(trace, cost, priority, uses_column=uses_column, methods=methods)
 
     def _methods(self, trace: RequestTrace, keys: Any) -> dict[str | None, bool]:
-        """Return the idempotence of a trace's methods, where it matters. It travels in the keys, like the costs."""
+        """Return the idempotence of a trace's methods, where it matters."""
         settings = self._settings
         if not isinstance(settings.proxy, Nginx) or settings.proxy._repeats_writes(None):
             return {}

@@ -1,12 +1,10 @@
 """The costs and priorities of requests, and their form for the simulator.
 
-A client finds them from a request's key, in its classes. A request of a trace carries them in a prefix of its key,
-which the simulator shows as fields.
+A client finds them from a request's key, in its classes. A trace has them in columns of its own.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, NamedTuple
 
@@ -21,7 +19,7 @@ from .nodes import mean_of
 from .rules import read_priority
 from .settings import listing
 
-__all__ = ["FROM_TRACE", "Demands", "idempotence", "of_keys", "of_trace", "prefixed", "with_literal_keys"]
+__all__ = ["FROM_TRACE", "Demands", "idempotence", "of_keys", "of_trace"]
 
 FROM_TRACE = "trace"
 """The value of ``cost`` that selects the trace's own column."""
@@ -29,7 +27,8 @@ FROM_TRACE = "trace"
 MAX_KEYS = 1_000_000
 """The maximum number of generated keys for which a function gives the cost or the priority."""
 
-_PREFIX = re.compile(r"\0[^\0,]*,[^\0,]*,")
+_COLUMNS = ("costs", "priorities", "classes", "idempotent")
+"""The columns of demands in the simulator's form of a trace."""
 
 _Rule = Callable[[str | None, str | None], Any]
 
@@ -43,32 +42,6 @@ class Demands(NamedTuple):
     """The trace to replay."""
     costs: tuple[float, float]
     """The share of the requests that have their own cost, and the mean of these costs in seconds."""
-
-
-def prefixed(
-    key: str | None,
-    cost_ns: int | None = None,
-    priority: int | None = None,
-    of: int | None = None,
-    idempotent: bool | None = None,
-) -> str:
-    """Return a key with the prefix that gives its request a cost, a priority, a class, and the nature of its method."""
-    numbers = ",".join("" if number is None else str(number) for number in (of, cost_ns, priority))
-    numbers += "" if idempotent is None else f",,{str(idempotent).lower()}"
-    return f"\0{numbers}" if key is None else f"\0{numbers}\0{key}"
-
-
-def without_prefix(key: str) -> str:
-    """Return a key as its user gave it."""
-    return key[1:].partition("\0")[2] if _PREFIX.match(key) else key
-
-
-def with_literal_keys(trace: RequestTrace) -> RequestTrace:
-    """Return a trace in which each key that looks like a prefix has an empty prefix, so that it stays text."""
-    if trace._keys is None:
-        return trace
-    keys = tuple(prefixed(key) if _PREFIX.match(key) else key for key in trace._keys[0])
-    return trace._made_of(trace._parts() | {"_keys": (keys, trace._keys[1])})
 
 
 def of_keys(keys: Mapping[str, Any], cost: Any, priority: Any) -> Demands:
@@ -128,18 +101,18 @@ def of_trace(
         is_constant = isinstance(own, Constant)
         number = None if own is None or is_constant else classes.index(own, 0)
         cost_ns = nanoseconds(own.value, "cost") if is_constant else None
-        found.append((key, cost_ns, priority_of(key, kind), number, (methods or {}).get(kind)))
+        found.append((cost_ns, priority_of(key, kind), number, (methods or {}).get(kind)))
     means = classes.means()
-    seconds = np.array([means[number or 0] if ns is None else units.seconds(ns) for _, ns, _, number, _ in found])[rows]
+    seconds = np.array([means[number or 0] if ns is None else units.seconds(ns) for ns, _, number, _ in found])[rows]
+    columns = dict(zip(_COLUMNS, np.array(found, object)[rows].T, strict=True))
     if uses_column and trace.costs is not None:
-        recorded_ns = np.where(np.isnan(seconds), np.nan_to_num(np.rint(trace.costs * units.SECOND), nan=-1), -1)
-        seconds = np.where(recorded_ns < 0, seconds, trace.costs)
-        values, positions = np.unique(recorded_ns.astype(np.int64), return_inverse=True)
-        pairs, rows = np.unique(rows.astype(np.int64, copy=False) * len(values) + positions, return_inverse=True)
-        parts = zip((found[at] for at in pairs // len(values)), values[pairs % len(values)].tolist(), strict=True)
-        found = [(key, ns if recorded < 0 else recorded, *rest) for (key, ns, *rest), recorded in parts]
-    labels = (tuple(prefixed(*parts) for parts in found), rows.astype("<u4").tobytes())
-    replayed = trace._made_of(trace.without("kinds", "costs")._parts() | {"_keys": labels})
+        is_recorded = np.isnan(seconds) & ~np.isnan(trace.costs)
+        seconds = np.where(is_recorded, trace.costs, seconds)
+        columns["costs"][is_recorded] = np.rint(trace.costs[is_recorded] * units.SECOND).astype(np.int64).tolist()
+    # One column is always there, so that requests without keys get none.
+    used = [name for name, column in columns.items() if name == "costs" or any(value is not None for value in column)]
+    demands = {name: columns[name].tolist() for name in used}
+    replayed = trace._made_of(trace.without("kinds", "costs")._parts() | {"_demands": demands})
     needed = {"all": classes.to_data()} if len(classes) > 1 else None
     return Demands(needed, replayed, _mean_cost(seconds, np.ones(len(seconds))))
 

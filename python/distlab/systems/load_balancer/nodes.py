@@ -136,6 +136,7 @@ def balancer_node(
         "fanout": settings.fanout,
         "spares": settings.spares,
         "timeout": _ns(settings.timeout),
+        "sends_time_left": _drop_margin(settings) is not None,
         "backlog": settings.queue and settings.queue.to_data() | _queue_order(settings),
         "redispatch": data_of(settings.redispatch),
         "reports": settings.report_every is not None,
@@ -204,8 +205,6 @@ def _backend(
     else:
         return None
     passed = {f"passes_{name}": True for name in settings.propagate}
-    if settings.proxy or settings.redispatch or (settings.ejection and not settings.ejection.count_errors):
-        passed["marks_unknown"] = True
     return {"route": route, "ttl": _ns(settings.ttl), "coalesces": settings.coalesce, **passed}
 
 

@@ -20,7 +20,7 @@ from ...errors import ParameterError
 from ...hashing import Placement
 from ...hashing.placement import _load
 from ...traffic.labels import indices
-from .demands import MAX_KEYS, key_shares, without_prefix
+from .demands import MAX_KEYS, key_shares
 from .nodes import member
 from .settings import PoolSettings
 
@@ -55,8 +55,8 @@ def popularity_of(workload: Workload) -> Popularity:
     (arrivals,), ((kind, fields),) = data["arrivals"].values(), data["keys"].items()
     reads = np.array(data["mix"].get("read", 0) / sum(data["mix"].values()))
     if trace is not None and trace._distinct("keys"):
-        names, rows = np.unique([without_prefix(key) for key in trace._distinct("keys")], return_inverse=True)
-        keys, rows = names.astype(object), rows[indices(trace._keys)]
+        keys, rows = np.unique(np.array(trace._distinct("keys"), object), return_inverse=True)
+        rows = rows[indices(trace._keys)]
         shares = np.bincount(rows, minlength=len(keys)) / len(rows)
         if kinds := trace._distinct("kinds"):
             is_read = np.array([name == "read" for name in kinds])[indices(trace._kinds)]

@@ -18,6 +18,12 @@ def _failure(response: Any) -> Label | None:
     return Label(failure.replace("_", " "), is_reply=True, is_refusal=True) if failure else None
 
 
+def _body(payload: Any) -> Any:
+    """Return the request or the result that a message carries in a system, or None."""
+    (fields,) = payload["load_balancer"].values()
+    return (fields.get("details") or fields).get("body") if isinstance(fields, dict) else None
+
+
 def _operation(op: Mapping[str, Any]) -> tuple[str, str] | None:
     """Return the texts of a request to a pool alone. One that a pool passes on to a backend has the usual texts."""
     if op["kind"] == "configure":
@@ -84,5 +90,6 @@ WORDS = Words(
         },
     },
     roles=dict.fromkeys(("client", "server", "balancer"), ""),
+    body=_body,
     operation=_operation,
 )

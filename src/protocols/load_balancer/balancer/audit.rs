@@ -4,7 +4,7 @@
 //! server that lacks it responds with the ids of its forwards. The others fail at the next audit, unless their results
 //! were in flight and have arrived by then.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, Span};
+use distlab_sim::{NodeId, Span, Value};
 
 use super::{Balancer, CONNECTION, Context, Failure, Msg, Timer};
 
@@ -50,7 +50,7 @@ impl Balancer {
                 if let Some(lost) = self.backends[server].forwards.get(&id) {
                     let cx = &mut cx.serving([(CONNECTION, id)], lost.reason_if_unanswered());
                     cx.note("request lost", node.0.into());
-                    self.finish(cx, server as u32, id, Some(Failure::Reset));
+                    self.finish(cx, server as u32, id, Some(Failure::Reset), Value::Null);
                 }
             }
             if let Some((&oldest, _)) = self.backends[server].forwards.first_key_value()

@@ -3,7 +3,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::OpId;
 
-use super::{Balancer, Context, Forward, Msg, Servers};
+use super::{Balancer, Connection, Context, Msg, Servers};
 
 /// The forwards of a request of which some are outstanding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,8 +27,8 @@ impl Balancer {
             let backend = &mut self.backends[server as usize];
             let Some(forward) = backend.forwards.get_mut(&id) else { continue };
             forward.is_cancelled = true;
-            let cancel = Forward::cancel(id, op, cx.boots());
-            cx.send_at_once(backend.member.node, Msg::Forward(cancel));
+            let cancel = Connection { id, op, incarnation: cx.boots() };
+            cx.send_at_once(backend.member.node, Msg::Cancel(cancel));
         }
     }
 

@@ -2,11 +2,10 @@
 //!
 //! Without a timeout, all servers are probed on one beat, and a probe fails when the next is due. With one, each server
 //! has its own schedule: the next probe follows one interval after the end of the last.
-use distlab_sim::{OpId, Reading, Span, Time};
+use distlab_sim::{Reading, Span, Time};
 
 use super::super::config::HealthCheck;
-use super::super::handshake::Handshake;
-use super::{Balancer, Context, Msg, OF_PROBE, Timer};
+use super::{Balancer, Context, Msg, Timer};
 
 /// The number of times within the first interval at which a server's first probe may be sent.
 const PHASES: u32 = 64;
@@ -75,7 +74,7 @@ impl Balancer {
         let backend = &mut self.backends[server as usize];
         backend.probing = backend.member.weight > 0;
         if backend.probing && self.config.proxy.is_some() {
-            cx.send(backend.member.node, Handshake::Connect.message(self.round, OpId(0), OF_PROBE));
+            cx.send(backend.member.node, Msg::ProbeConnect(self.round));
         } else if backend.probing {
             cx.send(backend.member.node, Msg::Probe(self.round));
         }

@@ -28,15 +28,14 @@ use smallvec::SmallVec;
 
 use super::chooser::Chooser;
 use super::config::{BalancerConfig, Mutant, Policy};
+use super::demand::Details;
 use super::disk::record;
 use super::indexed::Held;
-use super::message::{Forward, OF_PROBE, Request};
+use super::message::{Connection, Forward, OF_PROBE, Request};
 use super::queue::{Codel, Queue};
 use super::seen::Seen;
 use super::server::ForwardId;
-use super::shown::shows_demand;
 use super::{Context, Failure, Msg, Reply, Timer, count};
-use super::{body, demand};
 
 /// The kind of name under which a forward, or a pending try of a proxy, is parked with its id.
 const CONNECTION: &str = "connection";
@@ -125,33 +124,30 @@ struct TryId {
     attempt: u32,
 }
 
-shows_demand! {
-    /// A try that still needs servers.
-    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    struct Unassigned {
-        id: TryId,
-        /// The incarnation of the client.
-        incarnation: u32,
-        #[serde(default)]
-        key: Option<Arc<str>>,
-        /// Number of servers that it still needs.
-        missing: u32,
-        /// The servers that have answered the request, or have been assigned this try.
-        taken: Servers,
-        /// The end of the client's timeout on the balancer's clock, if that is needed.
-        #[serde(default)]
-        deadline: Option<Reading>,
-        #[serde(default)]
-        priority: i32,
-        /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
-        #[serde(default)]
-        queued: Option<Reading>,
-        arrived: Ghost<Time>,
-        #[serde(default)]
-        body: Value,
-        #[serde(default)]
-        redispatched: Option<Box<Redispatched>>,
-    }
+/// A try that still needs servers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Unassigned {
+    id: TryId,
+    /// The incarnation of the client.
+    incarnation: u32,
+    key: Option<Arc<str>>,
+    details: Option<Arc<Details>>,
+    /// Number of servers that it still needs.
+    missing: u32,
+    /// The servers that have answered the request, or have been assigned this try.
+    taken: Servers,
+    /// The end of the client's timeout on the balancer's clock, if that is needed.
+    #[serde(default)]
+    deadline: Option<Reading>,
+    #[serde(default)]
+    priority: i32,
+    /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
+    #[serde(default)]
+    queued: Option<Reading>,
+    arrived: Ghost<Time>,
+    #[serde(default)]
+    redispatched: Option<Box<Redispatched>>,
 }
 
 impl TryId {
@@ -248,8 +244,8 @@ impl Balancer {
         let Some(server) = self.index_of(from) else { return };
         match msg {
             Msg::Finished { incarnation: OF_PROBE, id, .. } => self.on_probe_response(cx, server, id, false),
-            Msg::Finished { incarnation, id, failure } if incarnation == cx.boots() => {
-                self.finish(cx, server, id, failure);
+            Msg::Finished { incarnation, id, failure, body } if incarnation == cx.boots() => {
+                self.finish(cx, server, id, failure, body);
             }
             Msg::Holding { incarnation, below, ids } if incarnation == cx.boots() => {
                 self.on_holding(server, below, &ids);
@@ -258,11 +254,8 @@ impl Balancer {
                 self.backends[server as usize].reported = Some(length);
                 self.rate(server);
             }
-            // The only forward that a server sends is the acceptance of a connection.
-            Msg::Forward(Forward { incarnation: OF_PROBE, id, .. }) => {
-                self.on_probe_connected(cx, server, id)
-            }
-            Msg::Forward(Forward { incarnation, id, .. }) if incarnation == cx.boots() => {
+            Msg::ProbeConnected(round) => self.on_probe_connected(cx, server, round),
+            Msg::Connected(Connection { incarnation, id, .. }) if incarnation == cx.boots() => {
                 self.on_connected(cx, server, id);
             }
             Msg::Alive(round) => self.on_probe_response(cx, server, round, true),
@@ -300,7 +293,7 @@ impl Balancer {
     }
 
     fn on_request(&mut self, cx: &mut Context<'_>, client: NodeId, request: Request) {
-        let Request { op, attempt, key, answered, window, incarnation, sequence } = request;
+        let Request { op, attempt, key, details, window, incarnation, sequence } = request;
         let peer = self.clients.entry((client, incarnation)).or_default();
         if !peer.seen.insert(sequence) && self.config.mutant != Some(Mutant::ForwardDuplicates) {
             return;
@@ -310,20 +303,19 @@ impl Balancer {
             while peer.tried.pop_first_if(|it| it.0.saturating_add(window.into()) <= op.0).is_some() {}
             peer.tried.entry(op).or_default();
         }
-        let answered = answered.as_deref().map_or(&[][..], Vec::as_slice);
-        let (demand, _) = demand::split(key.as_deref());
+        let &Details { priority, time_left, ref answered, .. } = Details::of(&details);
         let new = Unassigned {
             id: TryId { client, op, attempt },
             incarnation,
-            key,
             missing: self.config.fanout.saturating_sub(answered.len() as u32).max(1),
             taken: answered.iter().filter_map(|it| self.indices.get(it).copied()).collect(),
-            deadline: self.deadline(cx, demand.time_left),
-            priority: demand.priority.unwrap_or(0),
+            deadline: self.deadline(cx, time_left),
+            priority,
             queued: self.config.shedding.stamp(cx),
             arrived: cx.instant().time(),
-            body: cx.body().clone(),
             redispatched: None,
+            key,
+            details,
         };
         if self.config.proxy.is_some() { self.route(cx, new) } else { self.dispatch(cx, new) }
     }
@@ -398,7 +390,7 @@ impl Balancer {
         }
         let others = (0..).zip(&self.backends).filter(|(server, _)| !it.taken.contains(server));
         for (_, backend) in others.take(missing) {
-            respond(cx, it.id, Some(backend.member.node), Some(Failure::NoServer));
+            respond(cx, it.id, Some(backend.member.node), Some(Failure::NoServer), Value::Null);
         }
     }
 
@@ -431,9 +423,12 @@ impl Balancer {
         self.outstanding += 1;
         self.rate(server);
 
-        let forward = Forward { id, op, key: it.key.clone(), left, incarnation: cx.boots(), sequence };
+        let details = match (&it.details, self.config.sends_time_left && left < Time::MAX) {
+            (None, false) => None,
+            (details, is_sent) => Details::for_message(details.clone(), is_sent.then_some(left), Vec::new()),
+        };
+        let forward = Forward { id, op, key: it.key.clone(), details, incarnation: cx.boots(), sequence };
         cx.park((CONNECTION, id));
-        body::attach(cx, &it.body);
         cx.send_at_once(node, Msg::Forward(forward));
         // A proxy keeps the connection of a client that has left, unless it aborts.
         let client_timeout = if self.config.proxy.is_some() { None } else { self.config.timeout };
@@ -451,20 +446,16 @@ impl Balancer {
     }
 
     /// Ends a forward, and passes its result to the client.
-    fn finish(&mut self, cx: &mut Context<'_>, server: u32, id: u64, failure: Option<Failure>) {
+    fn finish(&mut self, cx: &mut Context<'_>, server: u32, id: u64, failure: Option<Failure>, body: Value) {
         if self.config.proxy.is_some() {
-            return self.finish_as_proxy(cx, server, id, failure);
+            return self.finish_as_proxy(cx, server, id, failure, body);
         }
         let Some(forward) = self.release(server, id) else { return };
-        let is_unknown = failure == Some(Failure::Reset) && *cx.body() == body::UNKNOWN;
-        let is_error = is_unknown || matches!(failure, Some(Failure::Error | Failure::Expired));
-        let result = if is_unknown { &Value::Null } else { cx.body() };
         if !forward.timed_out {
             if self.config.timeout.or(self.config.own_timeout()).is_some() || forward.ends_with_client {
                 cx.disarm(Timer::Expire(id, server));
             }
-            let is_ignored = is_error && self.config.ejection.is_some_and(|rule| rule.ignores_errors);
-            let counted = failure.filter(|_| !is_ignored && !body::is_rejection(result));
+            let counted = failure.filter(|failure| self.is_held_against_server(*failure));
             if self.backends[server as usize].trial == Trial::Sent(id) {
                 self.end_trial(cx, server, counted.is_none() || forward.is_cancelled);
             }
@@ -473,16 +464,22 @@ impl Balancer {
             }
         }
         if let (Some(failure), Some(original)) = (failure, forward.original) {
-            let retries_errors =
-                self.config.redispatch.as_ref().is_some_and(|it| it.on.contains(&Failure::Error));
-            let is_final =
-                forward.is_cancelled || body::is_rejection(result) || (is_unknown && !retries_errors);
-            return self.on_failure(cx, *original, server, failure, is_final);
+            return self.on_failure(cx, *original, server, failure, forward.is_cancelled);
         }
-        body::attach(cx, result);
-        respond(cx, forward.id, Some(self.backends[server as usize].member.node), failure);
+        let node = self.backends[server as usize].member.node;
+        respond(cx, forward.id, Some(node), failure.map(Failure::passed_on), body);
         if failure.is_none() {
             self.cancel_others(cx, forward.id.op, server);
+        }
+    }
+
+    fn is_held_against_server(&self, failure: Failure) -> bool {
+        match failure {
+            Failure::Rejected => false,
+            Failure::Error | Failure::Expired | Failure::UnknownOutcome => {
+                !self.config.ejection.is_some_and(|rule| rule.ignores_errors)
+            }
+            _ => true,
         }
     }
 
@@ -492,7 +489,7 @@ impl Balancer {
         let cx = &mut cx.serving([(CONNECTION, id)], forward.reason_if_unanswered());
         forward.is_cancelled |= forward.ends_with_client;
         if forward.ends_with_client || self.config.own_timeout().is_some() {
-            return self.finish(cx, server, id, Some(Failure::Timeout));
+            return self.finish(cx, server, id, Some(Failure::Timeout), Value::Null);
         }
         forward.timed_out = true;
         let sent = forward.sent;
@@ -527,6 +524,6 @@ impl Balancer {
     }
 }
 
-fn respond(cx: &mut Context<'_>, id: TryId, server: Option<NodeId>, failure: Option<Failure>) {
-    cx.send_at_once(id.client, Msg::Response { op: id.op, attempt: id.attempt, server, failure });
+fn respond(cx: &mut Context<'_>, id: TryId, server: Option<NodeId>, failure: Option<Failure>, body: Value) {
+    cx.send_at_once(id.client, Msg::Response { op: id.op, attempt: id.attempt, server, failure, body });
 }

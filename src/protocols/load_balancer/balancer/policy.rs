@@ -9,8 +9,8 @@ use distlab_hashing::ring::{Hash, HashRing, Key, Scheme, Server};
 use distlab_sim::{Reading, SortedMap, Time, Value};
 
 use super::super::config::Policy;
-use super::super::{demand, placed};
-use super::{Balancer, Chooser, Context, Unassigned, count};
+use super::super::placed;
+use super::{Balancer, Chooser, Context, Details, Unassigned, count};
 
 /// The time constant of the peak latency that a user's policy sees. It is Finagle's default.
 const CUSTOM_DECAY: Time = 10_000_000_000;
@@ -64,7 +64,7 @@ impl Balancer {
                 self.chooser.best_of(choices as usize, &mut |bound| below(|n| cx.choose(n), bound))
             }
             Policy::PeakEwma { decay } => self.choose_by_latency(cx, decay),
-            Policy::Hash { bound } => match demand::split(it.key.as_deref()).1 {
+            Policy::Hash { bound } => match it.key.as_deref() {
                 Some(key) => self.choose_by_hash(Start::Key(key), bound),
                 None => self.choose_by_hash(Start::Random(&mut |count| cx.choose(count)), bound),
             },
@@ -179,14 +179,14 @@ impl Balancer {
             ])
         });
         let (attempt, random) = (i64::from(it.id.attempt), i64::from(cx.choose(1 << 30)));
-        let (demand, key) = demand::split(it.key.as_deref());
+        let cost = Details::of(&it.details).cost();
         let command = [
-            key.into(),
+            it.key.clone().into(),
             attempt.into(),
             now.into(),
             random.into(),
             servers.collect(),
-            demand.cost.filter(|cost| cost.min == cost.max).map(|cost| duration(cost.min)).into(),
+            cost.filter(|cost| cost.min == cost.max).map(|cost| duration(cost.min)).into(),
             i64::from(it.priority).into(),
         ];
         match self.custom.as_mut()?.apply(&Op::Apply { command: Value::from_iter(command) }) {

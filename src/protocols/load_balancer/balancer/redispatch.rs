@@ -2,9 +2,9 @@
 //!
 //! It prefers another server, but takes the same again if no other has room.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::NodeId;
+use distlab_sim::{NodeId, Value};
 
-use super::{Balancer, Context, Failure, Servers, Unassigned, body, respond};
+use super::{Balancer, Context, Failure, Servers, Unassigned, respond};
 
 /// The failed forwards of a try.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -19,21 +19,14 @@ impl Unassigned {
     /// Tells the client that this try has failed. It must not learn that no server has done the work if one may have.
     pub(super) fn fail(&self, cx: &mut Context<'_>, server: Option<NodeId>, failure: Failure) {
         let earlier = self.uncertain().filter(|_| !failure.is_uncertain());
-        respond(cx, self.id, server, earlier.or(Some(failure)));
-    }
-
-    /// Fails this try with the response that is being handled, which may be a rejection.
-    pub(super) fn pass_failure(&self, cx: &mut Context<'_>, server: NodeId, failure: Failure) {
-        if self.uncertain().is_none() && body::is_rejection(cx.body()) {
-            body::attach(cx, cx.body());
-        }
-        self.fail(cx, Some(server), failure);
+        respond(cx, self.id, server, earlier.or(Some(failure.passed_on())), Value::Null);
     }
 
     pub(super) fn add_failure(&mut self, server: u32, failure: Failure) {
         let earlier = self.redispatched.get_or_insert_default();
         earlier.servers.push(server);
-        earlier.uncertain = Some(failure).filter(|failure| failure.is_uncertain()).or(earlier.uncertain);
+        earlier.uncertain =
+            Some(failure.passed_on()).filter(|failure| failure.is_uncertain()).or(earlier.uncertain);
     }
 
     /// Returns the servers that have failed this try, in order.
@@ -54,16 +47,21 @@ impl Balancer {
         mut failed: Unassigned,
         server: u32,
         failure: Failure,
-        is_final: bool,
+        is_cancelled: bool,
     ) {
         let count = failed.failed_at().len();
-        let is_allowed = self
-            .config
-            .redispatch
-            .as_ref()
-            .is_some_and(|rule| count < rule.retries as usize && rule.on.contains(&failure));
-        if is_final || !is_allowed || failed.deadline.is_some_and(|at| cx.now() >= at) {
-            return failed.pass_failure(cx, self.backends[server as usize].member.node, failure);
+        let is_allowed = self.config.redispatch.as_ref().is_some_and(|rule| {
+            let is_listed = match failure {
+                Failure::Rejected => false,
+                Failure::UnknownOutcome => {
+                    rule.on.contains(&Failure::Error) && rule.on.contains(&Failure::Reset)
+                }
+                _ => rule.on.contains(&failure),
+            };
+            is_listed && count < rule.retries as usize
+        });
+        if is_cancelled || !is_allowed || failed.deadline.is_some_and(|at| cx.now() >= at) {
+            return failed.fail(cx, Some(self.backends[server as usize].member.node), failure);
         }
         failed.add_failure(server, failure);
         (failed.arrived, failed.queued) = (cx.instant().time(), self.config.shedding.stamp(cx));

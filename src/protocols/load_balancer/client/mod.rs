@@ -10,16 +10,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::joining::CallContext;
-use distlab_sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Value, WorkName};
+use distlab_sim::{Demand, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Value, WorkName};
 use smallvec::SmallVec;
 
 use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
-use super::demand::Demand;
+use super::demand::Details;
 use super::message::Request;
-use super::shown::shows_demand;
-use super::{Call, Context, Failure, Msg, Reply, Timer, body, count, demand};
+use super::{Call, Context, Failure, Msg, Reply, Timer, count};
 
 /// The time that an open circuit breaker takes to fail a request. Without it, a closed loop would stop time.
 const REJECTION_TIME: Time = 1_000_000;
@@ -75,38 +73,35 @@ pub struct Client {
     pub(super) succeeded: Option<OpId>,
 }
 
-shows_demand! {
-    /// A request in progress.
-    #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    pub(super) struct Open {
-        /// The key, while another try may need it.
-        #[serde(default)]
-        key: Option<Arc<str>>,
-        /// The index of the balancer for the next try.
-        balancer: u32,
-        /// Number of tries sent.
-        tries: u32,
-        /// Number of hedged tries sent.
-        hedges: u32,
-        /// The current backoff.
-        wait: Time,
-        /// The tries that have not ended: the number of each, and the number of responses that it lacks.
-        live: SmallVec<[(u32, u32); 1]>,
-        /// The responses so far, as the number of the try and the server. Used to discard duplicates.
-        heard: SortedSet<(u32, NodeId)>,
-        /// The servers that have served the request.
-        answered: SortedSet<NodeId>,
-        /// The latest failure.
-        #[serde(default)]
-        failure: Option<Failure>,
-        /// Whether a server may have worked on a try that failed.
-        uncertain: bool,
-        #[serde(default)]
-        body: Value,
-        /// The deadline of its call on the monotonic clock, if it has one.
-        #[serde(default)]
-        deadline: Option<Reading>,
-    } + priority
+/// A request in progress.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Open {
+    /// The key and the details, while another try may need them.
+    key: Option<Arc<str>>,
+    details: Option<Arc<Details>>,
+    /// The index of the balancer for the next try.
+    balancer: u32,
+    /// Number of tries sent.
+    tries: u32,
+    /// Number of hedged tries sent.
+    hedges: u32,
+    /// The current backoff.
+    wait: Time,
+    /// The tries that have not ended: the number of each, and the number of responses that it lacks.
+    live: SmallVec<[(u32, u32); 1]>,
+    /// The responses so far, as the number of the try and the server. Used to discard duplicates.
+    heard: SortedSet<(u32, NodeId)>,
+    /// The servers that have served the request.
+    answered: SortedSet<NodeId>,
+    /// The latest failure.
+    #[serde(default)]
+    failure: Option<Failure>,
+    /// Whether a server may have worked on a try that failed.
+    uncertain: bool,
+    /// The deadline of its call on the monotonic clock, if it has one.
+    #[serde(default)]
+    deadline: Option<Reading>,
 }
 
 /// A change of the pool in progress.
@@ -129,23 +124,23 @@ impl Client {
         self.succeeded = None;
         cx.park(request_name(op));
         match call {
-            Call::Request { key } => self.start(cx, op, key),
+            Call::Request { key, demand, body } => self.start(cx, op, key, demand.as_deref(), body),
             Call::Configure(member) => {
                 let missing = self.config.balancers.clone();
                 self.changes.insert(op, Change { member, missing, transmissions: 0 });
                 self.send_change(cx, op);
             }
-            Call::SetErrors(_) => cx.reply(op, Reply::Unsupported),
+            Call::SetErrors(_) | Call::SetCache(_) => cx.reply(op, Reply::Unsupported),
         }
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         self.succeeded = None;
         match msg {
-            Msg::Response { op, attempt, server: Some(server), failure } => {
-                self.on_response(cx, (op, attempt), server, failure);
+            Msg::Response { op, attempt, server: Some(server), failure, body } => {
+                self.on_response(cx, (op, attempt), server, failure, body);
             }
-            Msg::Response { op, attempt, server: None, failure } => {
+            Msg::Response { op, attempt, server: None, failure, .. } => {
                 self.fail_try(cx, (op, attempt), failure.unwrap_or(Failure::NoServer));
             }
             Msg::Holding { incarnation, below, ids } if incarnation == cx.boots() => {
@@ -191,23 +186,39 @@ impl Client {
         vec![("role", "client".into()), ("open", count(self.open.len())), ("breaker", breaker)]
     }
 
-    fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
+    fn start(
+        &mut self,
+        cx: &mut Context<'_>,
+        op: OpId,
+        key: Option<Arc<str>>,
+        demand: Option<&Demand>,
+        body: Value,
+    ) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
         let calls = if self.config.is_joined { cx.calls() } else { None };
         let context = calls.map(|calls| calls.context()).unwrap_or_default();
-        let key = self.config.classes.draw(cx, with_context(key, context));
+        let is_plain = !self.config.is_joined && demand.is_none() && self.config.classes.is_empty();
+        let details = if is_plain {
+            None
+        } else {
+            let own = demand.copied().unwrap_or_default();
+            let demand = Demand {
+                cost: context.cost.or(own.cost),
+                priority: context.priority.or(own.priority),
+                ..own
+            };
+            let body = match body {
+                Value::Null if self.config.is_joined => Value::from_iter(["read".into(), key.clone().into()]),
+                body => body,
+            };
+            self.config.classes.draw(cx, key.as_ref(), demand, body)
+        };
         let deadline = context.timeout.map(|timeout| {
             cx.arm(Timer::Timeout(op, DEADLINE), Span::exactly(timeout));
             cx.monotonic().saturating_add_unsigned(timeout)
         });
-        let body = match cx.body() {
-            Value::Null if self.config.is_joined => {
-                Value::from_iter(["read".into(), demand::plain_key(key.as_ref()).into()])
-            }
-            body => body.clone(),
-        };
-        self.open.insert(op, Box::new(Open { key, balancer, wait, body, deadline, ..Open::default() }));
+        self.open.insert(op, Box::new(Open { key, details, balancer, wait, deadline, ..Open::default() }));
         self.start_audits(cx);
         if self.config.breaker.is_some_and(|config| !config.only_retries) && !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
@@ -244,24 +255,28 @@ impl Client {
         open.tries += 1;
         open.live
             .push((open.tries, config.fanout.saturating_sub(open.answered.len() as u32) + config.spares));
-        let mut key = if config.retry.is_some() { open.key.clone() } else { open.key.take() };
-        if let Some(deadline) = open.deadline {
-            let (demand, plain) = demand::split(key.as_deref());
-            let time_left = Some(Time::try_from(deadline.saturating_sub(cx.monotonic())).unwrap_or(0));
-            key = Some(Demand { time_left, ..demand }.prefixed(plain));
-        }
+        let (key, details) = match config.retry {
+            Some(_) => (open.key.clone(), open.details.clone()),
+            None => (open.key.take(), open.details.take()),
+        };
+        let time_left =
+            open.deadline.map(|at| Time::try_from(at.saturating_sub(cx.monotonic())).unwrap_or(0));
+        let details = if time_left.is_none() && open.answered.is_empty() {
+            details
+        } else {
+            Details::for_message(details, time_left, open.answered.iter().copied().collect())
+        };
         let sent = self.sent.entry(balancer).or_default();
         let request = Request {
             op,
             attempt: open.tries,
             key,
-            answered: (!open.answered.is_empty()).then(|| Arc::new(open.answered.iter().copied().collect())),
+            details,
             window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
             incarnation: cx.boots(),
             sequence: *sent,
         };
         *sent = sent.wrapping_add(1);
-        body::attach(cx, &open.body);
         cx.send(balancer, Msg::Request(request));
         if let Some(timeout) = config.timeout {
             cx.arm(Timer::Timeout(op, open.tries), Span::exactly(timeout));
@@ -328,6 +343,7 @@ impl Client {
         (op, attempt): (OpId, u32),
         server: NodeId,
         failure: Option<Failure>,
+        body: Value,
     ) {
         let Some(position) = self.open.position_by(|known| known.cmp(&op)) else { return };
         let open = self.open.value_at_mut(position);
@@ -336,9 +352,9 @@ impl Client {
         if is_answer && open.answered.len() + 1 >= self.config.fanout as usize {
             let open = self.open.remove_at(position);
             self.cancel_timers(cx, op, &open);
-            return self.succeed(cx, op, server, open.tries);
+            return self.succeed(cx, op, server, open.tries, body);
         }
-        if failure.is_some() && body::is_rejection(cx.body()) {
+        if failure == Some(Failure::Rejected) {
             return self.reject(cx, op);
         }
         if !open.heard.insert((attempt, server)) {
@@ -393,32 +409,30 @@ impl Client {
     }
 
     /// Answers a request that has been removed.
-    fn succeed(&mut self, cx: &mut Context<'_>, op: OpId, server: NodeId, tries: u32) {
+    fn succeed(&mut self, cx: &mut Context<'_>, op: OpId, server: NodeId, tries: u32, body: Value) {
         if let Some(budget) = self.config.retry.and_then(|it| it.budget) {
             self.spent = budget.after_success(self.spent);
         }
         self.tell_breaker(cx, false);
         self.succeeded = Some(op);
-        body::attach(cx, cx.body());
-        cx.reply(op, Reply::Done { server, tries });
+        cx.reply(op, Reply::Done { server, tries, body });
     }
 
     /// Ends a request that the backend has rejected. Its outcome is unknown if another copy may have taken effect.
     fn reject(&mut self, cx: &mut Context<'_>, op: OpId) {
         let Some(open) = self.remove(cx, op) else { return };
         self.tell_breaker(cx, false);
-        let (error, tries) = (Failure::Error, open.tries);
+        let (error, tries) = (Failure::Rejected, open.tries);
         if open.uncertain || !matches!(open.live[..], [(_, 1)]) {
             return cx.reply(op, Reply::Unknown { error, tries });
         }
-        body::attach(cx, &body::REJECTED);
         cx.reply(op, Reply::Failed { error, tries });
     }
 
     fn give_up(&mut self, cx: &mut Context<'_>, op: OpId, error: Failure) {
         let Some(Open { tries, uncertain, live, .. }) = self.remove(cx, op).map(|it| *it) else { return };
         if self.config.mutant == Some(Mutant::AssumeDone) {
-            return self.succeed(cx, op, cx.id, tries);
+            return self.succeed(cx, op, cx.id, tries, Value::Null);
         }
         let uncertain = uncertain || !live.is_empty();
         cx.reply(
@@ -481,16 +495,6 @@ impl Client {
 /// Returns the name of a request in the trace. Unlike `op`, it tells apart the parallel calls of one caller.
 fn request_name(op: OpId) -> impl WorkName {
     ("request", op)
-}
-
-/// Returns the key of a request with the cost and the priority that its caller has given.
-fn with_context(key: Option<Arc<str>>, context: CallContext) -> Option<Arc<str>> {
-    if context.cost.is_none() && context.priority.is_none() {
-        return key;
-    }
-    let demand =
-        Demand { cost: context.cost.map(Span::exactly), priority: context.priority, ..Demand::default() };
-    Some(demand.prefixed(demand::split(key.as_deref()).1))
 }
 
 impl Open {

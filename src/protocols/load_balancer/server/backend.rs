@@ -11,7 +11,6 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::joining::{CallContext, CallResult, PartId, split_request};
 use distlab_sim::{Fault, OpId, Outcome, Reading, SortedMap, Span, Time, Value, label};
 
-use super::super::body::{UNKNOWN, is_rejection};
 use super::super::config::{BackendConfig, Route};
 use super::super::placed::owner;
 use super::values::Values;
@@ -146,9 +145,10 @@ impl Job {
 impl Server {
     /// Continues with a request whose own work is done.
     #[inline]
-    pub(super) fn after_work(&mut self, cx: &mut Context<'_>, job: Box<Job>) {
+    pub(super) fn after_work(&mut self, cx: &mut Context<'_>, mut job: Box<Job>) {
         if self.tier.is_none() || job.is_hit {
-            self.complete(cx, &job, None, &job.body);
+            let cached = std::mem::take(&mut job.body);
+            self.complete(cx, &job, Ok(cached));
         } else {
             self.call_backend(cx, job);
         }
@@ -278,15 +278,15 @@ impl Server {
             let waiting = tier.coalesced.remove(&number).unwrap_or_default();
             others.extend(waiting.into_iter().filter_map(|other| tier.calling.remove(&(0, other))));
         }
-        let (failure, value) = match outcome {
-            Outcome::Ok => (None, value),
-            Outcome::Fail => (Some(Failure::Error), if is_rejection(value) { value } else { &Value::Null }),
-            Outcome::Info if backend.marks_unknown => (Some(Failure::Reset), &UNKNOWN),
-            Outcome::Info => (Some(Failure::Reset), &Value::Null),
+        let result = match (outcome, value) {
+            (Outcome::Ok, _) => Ok(value.clone()),
+            (Outcome::Fail, Value::Bool(false)) => Err(Failure::Rejected),
+            (Outcome::Fail, _) => Err(Failure::Error),
+            (Outcome::Info, _) => Err(Failure::UnknownOutcome),
         };
-        self.complete(cx, &job, failure, value);
+        self.complete(cx, &job, result.clone());
         for other in &others {
-            self.complete(&mut cx.serving([other.forward.name()], "coalescing"), other, failure, value);
+            self.complete(&mut cx.serving([other.forward.name()], "coalescing"), other, result.clone());
         }
     }
 }

@@ -17,13 +17,13 @@ use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
-use super::demand;
+use super::demand::Details;
 use super::disk::{Stats, record};
 use super::indexed::{Held, Indexed};
-use super::message::{Forward, OF_PROBE};
+use super::message::{Connection, Forward, OF_PROBE};
 use super::queue::{Codel, Queue};
 use super::seen::Seen;
-use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, body, count};
+use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
 
 /// The state of a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -178,11 +178,8 @@ impl Server {
         self.begin_step();
         match call {
             Call::SetErrors(per_million) => self.errors = Some(*per_million),
-            Call::Request { key } => match demand::cache_keys(key.as_deref()) {
-                Some(keys) => self.set_cache(cx, &keys),
-                None => return cx.reply(op, Reply::Unsupported),
-            },
-            Call::Configure(_) => return cx.reply(op, Reply::Unsupported),
+            Call::SetCache(keys) => self.set_cache(cx, keys),
+            Call::Request { .. } | Call::Configure(_) => return cx.reply(op, Reply::Unsupported),
         }
         cx.reply(op, Reply::Configured);
     }
@@ -190,10 +187,11 @@ impl Server {
     pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         self.begin_step();
         match msg {
-            Msg::Forward(ref forward @ Forward { id, incarnation, .. }) if forward.is_cancel() => {
+            Msg::Cancel(Connection { id, incarnation, .. }) => {
                 self.cancel(cx, ForwardId { balancer: from, incarnation, id });
             }
-            Msg::Forward(ref forward) if forward.handshake().is_some() => cx.send(from, forward.accept()),
+            Msg::Connect(connection) => cx.send(from, Msg::Connected(connection)),
+            Msg::ProbeConnect(round) => cx.send(from, Msg::ProbeConnected(round)),
             Msg::Forward(forward) => self.on_forward(cx, from, forward),
             Msg::Probe(round) => self.on_probe(cx, from, round),
             Msg::Audit { incarnation, oldest, below } => {
@@ -245,7 +243,7 @@ impl Server {
                 _ if index < self.in_service() => "backend",
                 _ => "queue",
             };
-            send_result(&mut cx.serving([forward.name()], reason), forward, Some(Failure::Reset));
+            send_result(&mut cx.serving([forward.name()], reason), forward, Err(Failure::Reset));
         }
     }
 
@@ -315,17 +313,17 @@ impl Server {
     }
 
     fn on_forward(&mut self, cx: &mut Context<'_>, balancer: NodeId, forward: Forward) {
-        let Forward { id, op, key, left, incarnation, sequence } = forward;
+        let Forward { id, op, key, details, incarnation, sequence } = forward;
         let is_new = self.seen_from((balancer, incarnation)).insert(sequence);
         if !is_new && !self.breaks(Mutant::ServeDuplicates) {
             return;
         }
         let forward = ForwardId { balancer, incarnation, id };
         self.accepted = Some(forward);
-        self.admit(cx, forward, op, key, left);
+        self.admit(cx, forward, op, key, Details::of(&details));
     }
 
-    /// Fails a new request, or starts or queues it. `left` is the rest of its timeout.
+    /// Fails a new request, or starts or queues it.
     #[inline(always)] // a call would cost each request
     fn admit(
         &mut self,
@@ -333,18 +331,17 @@ impl Server {
         forward: ForwardId,
         op: OpId,
         key: Option<Arc<str>>,
-        left: Time,
+        details: &Details,
     ) {
         self.unanswered += 1;
         if cx.chance(self.errors.unwrap_or(self.config.errors)) {
             forward.record(cx, |stats| stats.errors += 1);
-            return self.respond(cx, forward, Some(Failure::Error));
+            return self.respond(cx, forward, Err(Failure::Error));
         }
         if self.is_full() && self.breaks(Mutant::EvictSilently) {
             self.waiting.pop(false);
         }
-        let (demand, _) = demand::split(key.as_deref());
-        let (cost, priority) = (demand.cost, demand.priority.unwrap_or(0));
+        let &Details { priority, time_left, .. } = details;
         let (shedding, is_lifo) = (self.config.shedding, self.is_lifo());
         if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
             if let Some(downtime) = self.config.crash_when_full.filter(|_| self.is_full()) {
@@ -352,30 +349,29 @@ impl Server {
             }
             let Some(evicted) = self.waiting.evict(priority, is_lifo) else {
                 forward.record(cx, |stats| stats.refused += 1);
-                return self.respond(cx, forward, Some(Failure::Refused));
+                return self.respond(cx, forward, Err(Failure::Refused));
             };
             evicted.forward.record(cx, |stats| stats.refused += 1);
             let cx = &mut cx.serving([evicted.forward.name()], "queue");
-            self.depart(cx, evicted.forward, Some(Failure::Refused));
+            self.depart(cx, evicted.forward, Err(Failure::Refused));
         }
-        let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
-        let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
+        let expires = (time_left.zip(self.config.drop_expired))
+            .map(|(left, margin)| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(margin));
         let passes_deadline = self.config.backend.as_ref().is_some_and(|backend| backend.passes_deadline);
         let deadline =
-            (passes_deadline && left < Time::MAX).then(|| cx.monotonic().saturating_add_unsigned(left));
+            time_left.filter(|_| passes_deadline).map(|left| cx.monotonic().saturating_add_unsigned(left));
         let now = cx.instant().time();
-        let key = demand::plain_key(key.as_ref().filter(|_| self.cache.is_some()));
         let job = Box::new(Job {
             forward,
             op,
-            key,
+            key: key.filter(|_| self.cache.is_some()),
             expires,
-            cost,
+            cost: details.cost(),
             priority,
             queued: shedding.stamp(cx),
             arrived: now.clone(),
             started: now,
-            body: if self.tier.is_some() { cx.body().clone() } else { Value::Null },
+            body: if self.tier.is_some() { details.body.clone() } else { Value::Null },
             is_hit: false,
             deadline,
         });
@@ -406,7 +402,7 @@ impl Server {
             return;
         }
         record(cx, |stats| stats.cancelled += 1);
-        self.depart(cx, forward, Some(Failure::Reset));
+        self.depart(cx, forward, Err(Failure::Reset));
         self.start_waiting(cx);
         self.measure(cx);
     }
@@ -424,7 +420,7 @@ impl Server {
                 || job.expires.is_some_and(|at| cx.now() >= at)
             {
                 job.forward.record(cx, |stats| stats.dropped += 1);
-                self.depart(cx, job.forward, Some(Failure::Expired));
+                self.depart(cx, job.forward, Err(Failure::Expired));
             } else {
                 job.started = cx.instant().time();
                 self.start(cx, job);
@@ -507,9 +503,9 @@ impl Server {
         cx.serving_nothing().arm(Timer::Share, takes); // it belongs to no one request
     }
 
-    fn complete(&mut self, cx: &mut Context<'_>, job: &Job, failure: Option<Failure>, result: &Value) {
+    fn complete(&mut self, cx: &mut Context<'_>, job: &Job, result: Result<Value, Failure>) {
         if job.forward.is_probe() {
-            return self.depart(cx, job.forward, failure);
+            return self.depart(cx, job.forward, result);
         }
         let visit = [job.op.0, *job.arrived, *job.started, *cx.instant().time()];
         record(cx, |stats| {
@@ -520,13 +516,12 @@ impl Server {
         if let Some(earlier) = self.completed.replace(job.op) {
             self.also_completed.push(earlier);
         }
-        body::attach(cx, result);
-        self.depart(cx, job.forward, failure);
+        self.depart(cx, job.forward, result);
     }
 
     /// Responds to a request that the server has held, and to the health checks that have waited for it.
-    fn depart(&mut self, cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
-        self.respond(cx, forward, failure);
+    fn depart(&mut self, cx: &mut Context<'_>, forward: ForwardId, result: Result<Value, Failure>) {
+        self.respond(cx, forward, result);
         self.probes.retain_mut(|(balancer, round, ahead)| {
             *ahead = ahead.saturating_sub(1);
             if *ahead == 0 {
@@ -536,9 +531,9 @@ impl Server {
         });
     }
 
-    fn respond(&mut self, cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
+    fn respond(&mut self, cx: &mut Context<'_>, forward: ForwardId, result: Result<Value, Failure>) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        send_result(cx, forward, failure);
+        send_result(cx, forward, result);
     }
 
     /// Records the queue length and the number of busy cores or workers.
@@ -570,12 +565,14 @@ impl Server {
     }
 }
 
-fn send_result(cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
+fn send_result(cx: &mut Context<'_>, forward: ForwardId, result: Result<Value, Failure>) {
     let ForwardId { balancer, incarnation, id } = forward;
-    if forward.is_probe() && failure.is_none() {
-        return cx.send(balancer, Msg::Alive(id));
-    }
-    cx.send(balancer, Msg::Finished { incarnation, id, failure });
+    let (failure, body) = match result {
+        Ok(_) if forward.is_probe() => return cx.send(balancer, Msg::Alive(id)),
+        Ok(body) => (None, body),
+        Err(failure) => (Some(failure), Value::Null),
+    };
+    cx.send(balancer, Msg::Finished { incarnation, id, failure, body });
 }
 
 pub(super) fn stretched(work: Span, millionths: u64) -> Span {

@@ -1,14 +1,14 @@
 //! A server's responses to health checks: at once, when a worker is free, or after serving the check as a request.
-use distlab_sim::{NodeId, OpId, Time};
+use distlab_sim::{NodeId, OpId};
 
-use super::{Context, ForwardId, Msg, OF_PROBE, Server};
+use super::{Context, Details, ForwardId, Msg, OF_PROBE, Server};
 
 impl Server {
     pub(super) fn on_probe(&mut self, cx: &mut Context<'_>, from: NodeId, round: u64) {
         if self.config.serves_probes {
             // It is no operation, and has no key or deadline.
             let probe = ForwardId { balancer: from, incarnation: OF_PROBE, id: round };
-            self.admit(cx, probe, OpId(0), None, Time::MAX);
+            self.admit(cx, probe, OpId(0), None, &Details::default());
         } else if !self.config.queues_probes || self.has_idle_worker() {
             cx.send(from, Msg::Alive(round));
         } else if !self.is_full() {

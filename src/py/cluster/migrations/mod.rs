@@ -9,11 +9,13 @@ use std::hash::Hasher;
 
 use distlab_data::file::{self, OpenError, Version};
 use distlab_protocols::AnyNode;
+use distlab_protocols::load_balancer::migrations as pools;
 use distlab_py_convert::errors::class::SaveFileError;
 use distlab_py_convert::plain::Plain;
 use distlab_py_convert::saved;
 use distlab_sim::{Fingerprint, World};
 use pyo3::prelude::*;
+use serde::de::DeserializeOwned;
 
 use crate::actor::Actor;
 use crate::world::save::{KIND, Opened};
@@ -25,10 +27,19 @@ const FORMAT_1: &[u8] = b"distlab world\n0.1.0\n";
 pub fn load(bytes: &[u8]) -> PyResult<Opened> {
     let (mut opened, version) = match bytes.strip_prefix(FORMAT_1) {
         Some(rest) => (Opened { world: read_format_1(rest)?, notes: Plain::default() }, [0, 1, 0]),
-        None => (saved::load(KIND, bytes)?, file::version(bytes).unwrap_or_default()),
+        None => (read(KIND, bytes)?, file::version(bytes).unwrap_or_default()),
     };
     migrate(&mut opened.world, version);
     Ok(opened)
+}
+
+/// Reads a file that may hold messages, calls or nodes. Those that the current types cannot read are upgraded first.
+pub fn read<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {
+    let mut body = saved::body(kind, bytes)?;
+    if file::version(bytes).unwrap_or_default() < [0, 9, 0] {
+        body = pools::migrate_body(&body).map_err(|error| saved::unreadable(kind, &error))?.unwrap_or(body);
+    }
+    saved::load_body(kind, bytes, &body)
 }
 
 /// Upgrades a world that `version` has saved.
@@ -37,6 +48,8 @@ fn migrate(world: &mut World<Actor>, version: Version) {
         let nodes = world.nodes().len() as u32;
         world.migrate_states(|actor| migrate_actor(actor, nodes));
         dynamo::upgrade_undo_logs(world);
+        let is_of_pool = |actor: &Actor| matches!(actor.core(), Actor::Builtin(AnyNode::LoadBalancer(_)));
+        world.migrate_traces(is_of_pool, pools::migrate_trace);
         world.migrate();
     }
 }

@@ -13,7 +13,6 @@ use pyo3::types::{PyDict, PyString};
 use super::columns::values;
 use super::engine::Inner;
 use crate::actor::{Actor, Call, Disk, Msg, Timer};
-use crate::bodies::BODY;
 use crate::host::HostNode;
 use crate::node::PyNode;
 use crate::shown;
@@ -77,13 +76,6 @@ impl Inner {
 
     pub fn read_msg(&self, to: NodeId, msg: &Object<'_>) -> PyResult<Msg> {
         match self.kind(to) {
-            Actor::Builtin(_)
-                if self.world.part_of(to).is_some()
-                    && msg.cast::<PyDict>().is_ok()
-                    && msg.contains(BODY)? =>
-            {
-                shown::read_message_with_body(msg, self.env.names_at(to))
-            }
             Actor::Builtin(_) => from_python(msg, Some(self.env.names_at(to)), "message").map(Msg::Builtin),
             _ => Plain::encode(msg, "message").map(Msg::Python),
         }
@@ -91,12 +83,6 @@ impl Inner {
 
     pub fn read_call(&self, node: NodeId, call: &Object<'_>) -> PyResult<Call> {
         match self.kind(node) {
-            Actor::Builtin(own)
-                if own.relays() && call.cast::<PyDict>().is_ok() && call.contains(BODY)? =>
-            {
-                let (call, body) = shown::read_with_body(call, self.env.names_at(node), "call")?;
-                Ok(crate::bodies::call_with(call, body))
-            }
             Actor::Builtin(_) => from_python(call, Some(self.env.names_at(node)), "call").map(Call::Builtin),
             _ => Plain::encode(call, "call").map(Call::Python),
         }

@@ -8,7 +8,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
 
 use crate::actor::Msg;
-use crate::shown;
+use crate::{migrations, shown};
 
 const KIND: &str = "payloads";
 
@@ -20,7 +20,7 @@ pub struct PyPayloads(pub Payloads<Msg>);
 impl PyPayloads {
     #[new]
     fn new(saved: &[u8]) -> PyResult<Self> {
-        saved::load(KIND, saved).map(Self)
+        migrations::read(KIND, saved).map(Self)
     }
 
     fn __bytes__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {

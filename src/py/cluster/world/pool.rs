@@ -1,5 +1,6 @@
 //! Reads the logs of a pool, and runs a plain pool without its world, for comparisons of policies.
-use distlab_protocols::{AnyDisk, PlainPool};
+use distlab_protocols::AnyDisk;
+use distlab_protocols::load_balancer::PlainPool;
 use distlab_py_convert::room;
 use distlab_py_convert::value::object;
 use distlab_sim::{Node, OpId};

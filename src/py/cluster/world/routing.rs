@@ -1,5 +1,6 @@
 //! Asks a pool's balancer where it sends keys, for warming the caches.
-use distlab_protocols::{AnyNode, PoolRouting, PoolServer};
+use distlab_protocols::AnyNode;
+use distlab_protocols::load_balancer::{PoolRouting, PoolServer};
 use distlab_py_convert::errors::bad_value;
 use numpy::PyArray1;
 use pyo3::prelude::*;

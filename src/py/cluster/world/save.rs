@@ -10,14 +10,13 @@ use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::{Plain, give};
 use distlab_py_convert::room::{self, Task};
 use distlab_py_convert::saved;
-use distlab_sim::{Protocol, World};
+use distlab_sim::{Protocol, World, interned};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use pyo3::{IntoPyObjectExt, intern};
 
 use super::{Engine, Object, PyWorld, parts};
 use crate::actor::Actor;
-use crate::bodies::interned;
 use crate::owner::Owner;
 use crate::{machine, migrations};
 

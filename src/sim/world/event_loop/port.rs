@@ -84,7 +84,6 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
-        let reply = self.with_attached(reply);
         if !self.admit_effect() {
             return;
         }
@@ -251,7 +250,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn calls(&mut self) -> Option<&mut dyn Calls> {
-        if const { P::CARRIERS.is_some() } && self.core.joined.is_some() { Some(self) } else { None }
+        if const { P::ENVELOPES.is_some() } && self.core.joined.is_some() { Some(self) } else { None }
     }
 }
 
@@ -296,7 +295,7 @@ impl<P: Protocol> Port<'_, P> {
         if self.core.completed.is_some() {
             self.core.note_completion(self.id, op);
         }
-        if const { P::CARRIERS.is_some() } && self.core.joined.is_some() {
+        if const { P::ENVELOPES.is_some() } && self.core.joined.is_some() {
             self.core.answer_in_part(self.id, op, reply, self.machine);
         } else {
             self.core.answer(self.id, op, reply);

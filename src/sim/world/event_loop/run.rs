@@ -269,7 +269,7 @@ impl<P: Protocol> World<P> {
         let counted = (CALM || (!may_crash && port.needs_no_undo())).then_some(&writes);
         if may_crash && port.repeats_start() {
             // Its handler has already run.
-        } else if const { P::CARRIERS.is_some() } && port.core.joined.is_some() {
+        } else if const { P::ENVELOPES.is_some() } && port.core.joined.is_some() {
             if !port.handle_in_part((state, &mut node.content), now, counted, input)? {
                 return self.end_without_handler(id, kind, step.is_some());
             }

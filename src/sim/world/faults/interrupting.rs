@@ -198,7 +198,7 @@ impl<P: Protocol> World<P> {
 fn handler_of<P: Protocol>(input: &Input<P>) -> Handler {
     match input {
         Input::Start => ("on_start", ""),
-        Input::Message(_, msg) => match P::CARRIERS.and_then(|carriers| (carriers.envelope)(msg)) {
+        Input::Message(_, msg) => match P::ENVELOPES.and_then(|envelopes| (envelopes.open)(msg)) {
             Some(crate::joining::Envelope::Call { .. }) => ("on_call", ""),
             Some(_) => ("on_result", ""),
             None => ("on_message", label(msg)),

@@ -11,7 +11,7 @@ use std::cell::Cell;
 use distlab_data::{Deserialize, Serialize};
 
 use super::parts::{Joined, Member};
-use crate::interface::joining::{CallContext, CallResult, Calls, Carriers, Envelope, Origin, PartId};
+use crate::interface::joining::{CallContext, CallResult, Calls, Envelope, Envelopes, Origin, PartId};
 use crate::machine::node::Machine;
 use crate::network::transfer::Transfer;
 use crate::recorders::marks::MarkKind;
@@ -38,8 +38,8 @@ pub(crate) struct OpenCall {
 }
 
 #[inline(always)]
-fn carriers<P: Protocol>() -> Carriers<P> {
-    P::CARRIERS.expect("the world is joined")
+fn envelopes<P: Protocol>() -> Envelopes<P> {
+    P::ENVELOPES.expect("the world is joined")
 }
 
 impl<P: Protocol> Joined<P> {
@@ -109,7 +109,7 @@ impl<P: Protocol> Calls for Port<'_, P> {
             OpenCall { caller, callee, tag, parent, is_delivered: false, is_abandoned: false, context };
         joined.open.insert(id, call);
         if self.admit_effect() {
-            let msg = (carriers::<P>().seal)(Envelope::Call { id, request });
+            let msg = (envelopes::<P>().seal)(Envelope::Call { id, request });
             self.send_output(Order::AfterWrites, callee, msg);
             if let Some(timeout) = timeout {
                 let (at, event) = (self.core.now.saturating_add(timeout), Event::CallTimeout(id));
@@ -128,10 +128,6 @@ impl<P: Protocol> Calls for Port<'_, P> {
 
     fn context(&mut self) -> CallContext {
         self.joined().handling.received.as_deref().copied().unwrap_or_default()
-    }
-
-    fn attach(&mut self, body: &Value) {
-        self.joined().handling.attached = body.clone();
     }
 
     fn inject(&mut self, fault: Fault, duration: Option<Time>) {
@@ -158,20 +154,7 @@ impl<P: Protocol> Port<'_, P> {
     pub(crate) fn send_in_part(&mut self, local: NodeId, msg: P::Msg, order: Order) {
         let (id, joined) = (self.id, self.joined());
         let to = joined.peer(id, local);
-        if matches!(joined.handling.attached, Value::Null) {
-            return self.send_output(order, to, msg);
-        }
-        let body = std::mem::take(&mut joined.handling.attached);
-        self.send_output(order, to, (carriers::<P>().message_with)(msg, body));
-    }
-
-    /// Returns `reply` with the body that the handler has attached.
-    #[inline]
-    pub(crate) fn with_attached(&mut self, reply: P::Reply) -> P::Reply {
-        match self.core.joined_mut().map(|joined| &mut joined.handling.attached) {
-            None | Some(Value::Null) => reply,
-            Some(body) => (carriers::<P>().reply_with)(reply, std::mem::take(body)),
-        }
+        self.send_output(order, to, msg);
     }
 
     /// Calls the handler for an input of the world, with the ids of the node's part. Returns whether one was called.
@@ -184,7 +167,7 @@ impl<P: Protocol> Port<'_, P> {
         input: Input<P>,
     ) -> Result<bool, Error> {
         let (node, joined) = (self.id, self.joined());
-        (joined.handling.op, joined.handling.attached) = (None, Value::Null);
+        joined.handling.op = None;
         let Member { part, local, .. } = joined.members[node.index()];
         // Each arm calls its handler, because building a translated input would copy the message.
         macro_rules! cx {
@@ -193,7 +176,7 @@ impl<P: Protocol> Port<'_, P> {
             };
         }
         match input {
-            Input::Message(from, msg) => match (carriers::<P>().envelope)(&msg) {
+            Input::Message(from, msg) => match (envelopes::<P>().open)(&msg) {
                 Some(Envelope::Call { id, request }) => {
                     let Some((op, call)) = self.accept_call(state, from, *id, request)? else {
                         return Ok(false);
@@ -245,7 +228,7 @@ impl<P: Protocol> Port<'_, P> {
         let Some(call) = state.compose_list(request) else {
             let parameter = format!("request to {}", joined.part_of(node).name);
             let refusal = Envelope::Result { id, outcome: Outcome::Fail, value: Value::Null };
-            self.send_ordered(Order::AtOnce, from, (carriers::<P>().seal)(refusal));
+            self.send_ordered(Order::AtOnce, from, (envelopes::<P>().seal)(refusal));
             let allowed = "a request that this part supports, such as ('read', key) or ('write', key, value) with text as the key, which for a shared memory names one of its variables";
             return Err(Error::parameter(&parameter, request, allowed));
         };
@@ -288,7 +271,7 @@ impl<P: Protocol> Core<P> {
                 self.transmit(
                     node,
                     caller,
-                    (carriers::<P>().seal)(result),
+                    (envelopes::<P>().seal)(result),
                     Transfer::at(now),
                     machine,
                     count,
@@ -306,6 +289,6 @@ impl<P: Protocol> World<P> {
             return Ok(false);
         };
         let result = Envelope::Result { id, outcome: Outcome::Info, value: Value::Null };
-        self.dispatch(caller, Input::Message(caller, (carriers::<P>().seal)(result))).map(|()| true)
+        self.dispatch(caller, Input::Message(caller, (envelopes::<P>().seal)(result))).map(|()| true)
     }
 }

@@ -13,7 +13,7 @@ use crate::interface::joining::{CallContext, Origin, PartId};
 use crate::world::{Core, Service, World};
 use crate::{
     Chunked, DiskModel, Distribution, Error, Fault, History, Metrics, NodeId, Op, OpId, Protocol, SortedMap,
-    Time, Value,
+    Time,
 };
 
 /// A group of nodes with its own history, invariants, disks and service times.
@@ -77,8 +77,6 @@ pub(crate) struct Joined<P: Protocol> {
 /// The state of the handler that is running.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Handling {
-    /// The body of its next message or reply.
-    pub attached: Value,
     /// The operation that its input belongs to.
     pub op: Option<OpId>,
     /// The context of its input, if that is a call.
@@ -143,12 +141,12 @@ impl<P: Protocol> Core<P> {
     /// Returns the state of a joined world. The code behind this test is not compiled for other protocols.
     #[inline(always)]
     pub(crate) fn joined(&self) -> Option<&Joined<P>> {
-        if const { P::CARRIERS.is_some() } { self.joined.as_deref() } else { None }
+        if const { P::ENVELOPES.is_some() } { self.joined.as_deref() } else { None }
     }
 
     #[inline(always)]
     pub(crate) fn joined_mut(&mut self) -> Option<&mut Joined<P>> {
-        if const { P::CARRIERS.is_some() } { self.joined.as_deref_mut() } else { None }
+        if const { P::ENVELOPES.is_some() } { self.joined.as_deref_mut() } else { None }
     }
 
     /// Updates the counters of the world, and those of the part of `node` if there is one.
@@ -185,7 +183,7 @@ impl<P: Protocol> Core<P> {
 impl<P: Protocol> World<P> {
     /// Divides a world without nodes into parts. All nodes must then come from [`spawn_in`](Self::spawn_in).
     pub fn divide(&mut self, names: Vec<String>) {
-        assert!(P::CARRIERS.is_some() && self.nodes.is_empty(), "the world can be joined");
+        assert!(P::ENVELOPES.is_some() && self.nodes.is_empty(), "the world can be joined");
         let part = |name| {
             let (nodes, history, origins, disk, services, entries) = Default::default();
             let metrics = Some(Metrics::default());

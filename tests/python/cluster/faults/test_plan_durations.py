@@ -91,8 +91,8 @@ def test_a_duration_that_is_wrong_or_ambiguous_is_refused_by_name(extra):
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ('{"faults": []}', "format: expected 'distlab plan 7', got None"),
-        ('{"format": "distlab plan 1 ", "faults": []}', "format: expected 'distlab plan 7', got 'distlab plan 1 '"),
+        ('{"faults": []}', "format: expected 'distlab plan 8', got None"),
+        ('{"format": "distlab plan 1 ", "faults": []}', "format: expected 'distlab plan 8', got 'distlab plan 1 '"),
         ('{"format": "distlab plan 1"}', "faults: expected pairs"),
         ('[[1, "heal"]]', 'an object with "format" and "faults"'),
         ('{"format": "distlab plan 1", "faults": [[1, {"slow": {"node": "a", "factor": NaN}}]]}', "got NaN"),

@@ -225,7 +225,7 @@ def test_every_format_is_read_and_the_newest_is_written(number, tmp_path):
     path.write_text(json.dumps({"format": f"distlab plan {number}", **fields}))
     plan = dl.Plan.load(path)
     assert plan == dl.Plan(**fields)
-    assert json.loads(plan.save(path).read_text())["format"] == "distlab plan 7"
+    assert json.loads(plan.save(path).read_text())["format"] == "distlab plan 8"
 
 
 def test_only_the_formats_that_allowed_other_fields_ignore_them(tmp_path):

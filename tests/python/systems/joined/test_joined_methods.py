@@ -222,9 +222,10 @@ def test_the_body_of_a_message_can_be_injected_and_falsified():
     site.client("ann").put("x", 1)
     assert site.run_until(lambda: site.pending(label="forward"))
     (forward,) = site["web"].pending(label="forward")
-    site["web"].inject(forward["src"], forward["dst"], forward["message"] | {"body": ["write", "x", 2]})
+    forward["message"]["load_balancer"]["forward"]["details"]["body"] = ["write", "x", 2]
+    site["web"].inject(forward["src"], forward["dst"], forward["message"])
     assert site.run_for("2s").run_until(read := site.client("ann").get("x")) and read.result == 2
-    site.lie("web.s0", lambda to, message: message | {"body": 3}, kind="finished")
+    site.lie("web.s0", lambda to, message: message["load_balancer"]["finished"].update(body=3), kind="finished")
     assert site.run_until(read := site.client("ann").get("x")) and read.result == 3
 
 

@@ -128,13 +128,13 @@ def test_a_fork_has_its_own_servers():
 
 # The run of a seed must not change by accident: a change here belongs in the release notes.
 COMMITTED = {
-    "random": 0x58BF503453E3B916,
-    "round-robin": 0xB2360B0B6D69B9EA,
-    "least-connections": 0xCD0C5E9BBA5A70E9,
-    "two-choices": 0xDF0C34C10AF53C87,
-    "peak-ewma": 0x4DB15998009164C0,
-    "hash": 0x6D5B1EE181CCB041,
-    "queue": 0xC0A378C76E4C6CCC,
+    "random": 0x9768B7223EC3E038,
+    "round-robin": 0x59350D00F36BB154,
+    "least-connections": 0x1990A8E992379005,
+    "two-choices": 0x8526FE611B28F832,
+    "peak-ewma": 0x455BB87F4F2808C1,
+    "hash": 0xBECC9B65CC52FA51,
+    "queue": 0xA1E74A2E59DE5717,
 }
 
 

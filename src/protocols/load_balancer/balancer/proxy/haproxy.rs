@@ -3,7 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
 use super::super::super::chooser::Rating;
-use super::super::{CONNECTION, Policy, Servers, demand};
+use super::super::{CONNECTION, Policy, Servers};
 use super::selection::least_loaded;
 use super::{Balancer, Cause, Context, Failure, Program, SECOND, Stage, Unassigned};
 
@@ -53,7 +53,7 @@ impl Balancer {
     fn balance(&mut self, cx: &mut Context<'_>, request: &Unassigned) -> Option<u32> {
         let failed_at = request.failed_at();
         let with_room = avoiding_last(self.available_where(&|server| self.has_room(server)), failed_at);
-        match (&self.config.policy, demand::split(request.key.as_deref()).1) {
+        match (&self.config.policy, request.key.as_deref()) {
             (Policy::Hash { .. }, Some(key)) => self.hash_as_haproxy(key, failed_at),
             (&Policy::Choices(draws), _) => {
                 // The draws are independent, and include full servers.

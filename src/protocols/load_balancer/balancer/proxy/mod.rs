@@ -12,11 +12,11 @@ mod nginx;
 mod selection;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{OpId, SortedMap, SortedSet, Span, Time};
+use distlab_sim::{OpId, SortedMap, SortedSet, Span, Time, Value};
 
-use super::super::handshake::Handshake;
 use super::{
-    Balancer, CONNECTION, Context, Failure, Outstanding, Timer, TryId, Unassigned, body, record, respond,
+    Balancer, CONNECTION, Connection, Context, Failure, Msg, Outstanding, Timer, TryId, Unassigned, record,
+    respond,
 };
 
 const SECOND: Time = 1_000_000_000;
@@ -231,7 +231,7 @@ impl Balancer {
         // Since version 6.5, Linux retransmits after 1, 2, 3, 4, 5, 7, 11 and 19 s.
         let wait = elapsed.saturating_sub(3 * SECOND).max(SECOND).min(limit - elapsed);
         pending.stage = Stage::Connecting(elapsed + wait);
-        let connect = Handshake::Connect.message(id, pending.request.id.op, cx.boots());
+        let connect = Msg::Connect(Connection { id, op: pending.request.id.op, incarnation: cx.boots() });
         cx.send_at_once(self.backends[server as usize].member.node, connect);
         self.arm_pending(cx, id, Some(wait));
         true
@@ -277,6 +277,7 @@ impl Balancer {
         server: u32,
         id: u64,
         failure: Option<Failure>,
+        body: Value,
     ) {
         if let Some(Pending { request, .. }) = self.take_pending(cx, id) {
             return self.retry_or_fail(
@@ -294,20 +295,19 @@ impl Balancer {
         cx.disarm(Timer::Expire(id, server));
         let node = self.backends[server as usize].member.node;
         match failure {
-            Some(failure) if is_cancelled || body::is_rejection(cx.body()) => {
+            Some(failure) if is_cancelled || failure == Failure::Rejected => {
                 self.close(cx, server);
-                request.pass_failure(cx, node, failure);
+                request.fail(cx, Some(node), failure);
             }
             Some(failure) => {
                 // A server whose own call has an unknown outcome sends an error response, and resets nothing.
-                let seen = if *cx.body() == body::UNKNOWN { Failure::Error } else { failure };
+                let seen = if failure == Failure::UnknownOutcome { Failure::Error } else { failure };
                 request.arrived = cx.instant().time();
                 self.retry_or_fail(cx, server, *request, Cause::Server(seen), failure);
             }
             None => {
                 self.close(cx, server);
-                body::attach(cx, cx.body());
-                respond(cx, request.id, Some(node), None);
+                respond(cx, request.id, Some(node), None, body);
             }
         }
     }

@@ -4,7 +4,7 @@ use distlab_hashing::ring::Hash;
 use distlab_sim::joining::split_request;
 use distlab_sim::{Reading, Span, Time};
 
-use super::super::{Policy, Servers, demand};
+use super::super::{Details, Policy, Servers};
 use super::selection::least_loaded;
 use super::{Balancer, Cause, Context, Failure, Program, SECOND, Timer, Unassigned};
 
@@ -104,7 +104,7 @@ impl Balancer {
 
     fn select_upstream(&mut self, cx: &mut Context<'_>, request: &Unassigned) -> Option<u32> {
         let mut live = self.live_upstreams(request.failed_at());
-        match (&self.config.policy, demand::split(request.key.as_deref()).1) {
+        match (&self.config.policy, request.key.as_deref()) {
             (Policy::Hash { .. }, Some(key)) => self.hash_as_nginx(key, &live),
             (Policy::Random, _) => self.draw(cx, &live),
             (Policy::Choices(_), _) => {
@@ -156,8 +156,9 @@ impl Balancer {
     ) -> Option<Unassigned> {
         let listed = if let Cause::Server(failure) = cause { failure } else { Failure::Timeout };
         let was_sent = !matches!(cause, Cause::ConnectTimeout | Cause::Server(Failure::Refused));
-        let is_read = matches!(split_request(&request.body), None | Some(("read" | "scan", ..)));
-        let is_idempotent = demand::split(request.key.as_deref()).0.idempotent.unwrap_or(is_read);
+        let details = Details::of(&request.details);
+        let is_read = matches!(split_request(&details.body), None | Some(("read" | "scan", ..)));
+        let is_idempotent = details.idempotent.unwrap_or(is_read);
         let tries = settings.tries.map_or(self.members, |tries| tries.min(self.members));
         let is_retried = self.retries_on(listed)
             && request.failed_at().len() < tries as usize
