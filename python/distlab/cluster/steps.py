@@ -44,9 +44,9 @@ class Record(NamedTuple):
     rows: tuple[int, int]
     events: tuple[int, int]
     changes: tuple[bool, bool]
-    waits: Sequence[Wait] = ()  # files of earlier versions have none
-    timer_text: str = ""  # the text of a user's timer whose label is only its type
-    marks: Sequence[Sequence[Any]] | None = None  # the fields of each Mark; None if the run has not recorded them
+    waits: Sequence[Wait]
+    timer_text: str  # the text of a user's timer whose label is only its type
+    marks: Sequence[Sequence[Any]] | None  # the fields of each Mark; None if the run has not recorded them
 
 
 def records_of(steps: Iterable[Sequence[Any]], *, with_kills: bool = False) -> list[Record]:

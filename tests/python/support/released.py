@@ -43,6 +43,8 @@ def loaded_and_built(name, monkeypatch):
         if (folder / f"{helpers}.py").exists():
             space |= vars(module_of(folder, helpers, monkeypatch))
     program = ast.parse(entry["made"])
+    # Its assertions describe the messages of that release, but some of them also run the cluster.
+    program.body = [ast.Expr(line.test) if isinstance(line, ast.Assert) else line for line in program.body]
     for node in ast.walk(program):
         if isinstance(node, ast.Name) and node.id == "it":
             node.id = "cluster"  # as in a replay

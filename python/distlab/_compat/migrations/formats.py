@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._core import decode
 from ...errors import LiveError, SaveFileError
-from . import Parts, step, upgrade, version_of
+from . import Parts, step
 from .pools import upgraded_json_steps
 
 if TYPE_CHECKING:
@@ -64,11 +64,22 @@ def unpickled_counterexample(saved: bytes, known: Parts) -> Counterexample:
 
 def upgraded_counterexample(saved: Parts) -> Parts:
     """Return the parts of a counterexample, with None for the details of a recording that has none."""
-    if (cluster := saved.get("cluster")) is not None:
-        saved = upgrade("counterexample", version_of(cluster), saved)
-    if (recording := saved.get("recording")) is not None and len(recording) == 3:
-        return {**saved, "recording": (*recording, None)}
-    return saved
+    if (recording := saved.get("recording")) is None:
+        return saved
+    details = _with_whole_steps(recording[3]) if len(recording) > 3 else None
+    return {**saved, "recording": (*recording[:3], details)}
+
+
+@step("Trace", "0.8.0")
+def _complete_steps_of_a_counterexample(parts: Parts) -> None:
+    if "_details" in parts:
+        parts["_details"] = _with_whole_steps(parts["_details"])
+
+
+def _with_whole_steps(details: Parts | None) -> Parts | None:
+    """Give each record of a step the last of its twelve fields: its waits, the text of its timer, and its marks."""
+    added = ((), "", None)
+    return details and {**details, "steps": [(*fields, *added[len(fields) - 9 :]) for fields in details["steps"]]}
 
 
 def _unpacked(text: str) -> bytes:

@@ -87,7 +87,7 @@ def payloads_of(trace: Any, senders: Mapping[int, str]) -> tuple[dict[int, Any],
         return {}, "no contents: the classes of the messages are not defined here"
     if not (missing := senders.keys() - found.keys()):
         return found, None
-    reason = "too large, a state machine, or from an older save"
+    reason = "too large, a state machine, or not recorded"
     if min(missing) <= (recorded.last_evicted or -1):
         reason = "only the latest are kept"
     return found, f"no contents for {len(missing):,} of {len(senders):,} messages: {reason}"

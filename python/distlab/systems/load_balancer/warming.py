@@ -76,7 +76,7 @@ def routed(
     is_hashed = settings.policy == "hash"
     routing = _ask_balancer(world, settings, scale, requests.keys.tolist() if is_hashed else [])
     if is_hashed:
-        # The order decides which random numbers each server gets, so released runs fix it.
+        # The order decides which random numbers each server gets.
         listed = () if settings.placement is None else placement_of(settings.placement).nodes
         servers = dict.fromkeys([*listed, *settings.weights])
         yield from ((name, requests.subset(routing[name])) for name in servers if name in routing)

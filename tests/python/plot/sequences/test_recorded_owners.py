@@ -117,7 +117,7 @@ def without_record(request, monkeypatch):
     if request.param == "no steps":
         return lambda cluster: cluster.trace
     steps = Run.steps
-    monkeypatch.setattr(Run, "steps", lambda *args: [step[:11] for step in steps(*args)])
+    monkeypatch.setattr(Run, "steps", lambda *args: [(*step[:11], None) for step in steps(*args)])
     return lambda cluster: cluster
 
 
