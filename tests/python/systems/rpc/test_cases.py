@@ -71,9 +71,11 @@ def connected(case):
     """Run the TCP connection of a case to its end, and return the cluster."""
     if "a" not in case:
         return dl.Tcp(counts=case["counts"]).run()
-    options = {name: case[name] for name in ("mss", "window", "isn", "tries", "counts") if name in case}
+    options = {name: case[name] for name in ("mss", "window", "isn", "counts") if name in case}
+    if "tries" in case:
+        options["syn_retries"] = case["tries"]
     if "most" in case:
-        options["most"] = ms(case["most"])
+        options["max_rto"] = ms(case["most"])
     programs = {
         name: [(step[0], ms(step[1])) if step[0] == "wait" else tuple(step) for step in case[name]] for name in "ab"
     }
