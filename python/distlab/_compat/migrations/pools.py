@@ -23,7 +23,7 @@ _PREFIX = re.compile(
     r"\0(?P<class>\d*),(?P<cost>\d*)(?:\.\.(?P<max_cost>\d+))?,(?P<priority>-?\d+|)(?:\0(?P<key>.*))?", re.DOTALL
 )
 
-_DETAILS = {
+_DETAILS: Parts = {
     "cost": None,
     "max_cost": None,
     "priority": 0,
