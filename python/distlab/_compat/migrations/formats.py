@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._core import decode
 from ...errors import LiveError, SaveFileError
-from . import Parts, step
+from . import Parts, step, upgrade, version_of
 from .pools import upgraded_json_steps
 
 if TYPE_CHECKING:
@@ -64,6 +64,8 @@ def unpickled_counterexample(saved: bytes, known: Parts) -> Counterexample:
 
 def upgraded_counterexample(saved: Parts) -> Parts:
     """Return the parts of a counterexample, with None for the details of a recording that has none."""
+    if (cluster := saved.get("cluster")) is not None:
+        saved = upgrade("counterexample", version_of(cluster), saved)
     if (recording := saved.get("recording")) is None:
         return saved
     details = _with_whole_steps(recording[3]) if len(recording) > 3 else None
