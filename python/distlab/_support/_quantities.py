@@ -77,7 +77,10 @@ def printed_nanoseconds(text: str) -> int | None:
     The native reader of durations calls this for all text but its short form. Call ``units.nanoseconds`` instead.
     """
     found = amount(text, NANOSECONDS)
-    return None if found is None or abs(found) > _MAX_NANOSECONDS else round(found)
+    if found is None or abs(found) > _MAX_NANOSECONDS:
+        return None
+    # As in the native reader, a tie goes away from zero. `round` would take the even neighbour.
+    return int(found + Fraction(1 if found > 0 else -1, 2))
 
 
 def probability(value: Any) -> Any:

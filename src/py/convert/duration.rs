@@ -121,8 +121,8 @@ pub fn span(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Span> {
     Ok(Span { min, max })
 }
 
-/// Parses the short form with integer arithmetic, so that `"0.1ms"` is exactly 100,000 ns. Digits below a
-/// nanosecond are dropped.
+/// Parses the short form with integer arithmetic, so that `"0.1ms"` is exactly 100,000 ns. Like every
+/// other form, it is rounded to the nearest nanosecond, and a tie away from zero.
 fn parse(text: &str) -> Option<i128> {
     let unit_at = text.find(|c: char| !matches!(c, '0'..='9' | '.' | '_'))?;
     let (number, unit) = text.split_at(unit_at);
@@ -146,5 +146,5 @@ fn parse(text: &str) -> Option<i128> {
     }
     let digits = |it: &str| if it.is_empty() { Some(0) } else { it.parse::<i128>().ok() };
     let scale = 10_i128.pow(fraction.len() as u32);
-    Some(digits(whole)? * unit_ns + digits(fraction)? * unit_ns / scale)
+    Some(digits(whole)? * unit_ns + (digits(fraction)? * unit_ns + scale / 2) / scale)
 }

@@ -1,6 +1,8 @@
 """Every reader of durations gives the same meaning to the same text."""
 
+import math
 import random
+import string
 from contextlib import suppress
 from fractions import Fraction
 
@@ -8,6 +10,7 @@ import pytest
 
 import distlab as dl
 from distlab._support._answers import Quantity
+from distlab._support._quantities import NANOSECONDS
 from distlab.units import nanoseconds, signed_nanoseconds
 from support.tiers import scaled
 
@@ -51,6 +54,29 @@ def test_drawn_spellings_have_their_value(reader):
     for seed in range(scaled(200, 5_000)):
         text, expected = drawn_duration(random.Random(seed))
         assert READERS[reader](text) == pytest.approx(expected, rel=1e-12), (seed, text)
+
+
+@pytest.mark.parametrize("unit", NANOSECONDS)
+def test_every_spelling_rounds_to_the_nearest_nanosecond_and_ties_away_from_zero(unit):
+    ties = 0
+    for seed in range(scaled(100, 2_000)):
+        rng = random.Random(seed)
+        # With this many decimals, the last digit is a tenth of a nanosecond in the decimal units.
+        decimals = rng.choice([len(str(NANOSECONDS[unit])), rng.randint(1, 22)])
+        digits = "".join(rng.choices(string.digits, k=decimals - 1)) + rng.choice("555" + string.digits)
+        number = f"{rng.randrange(100)}.{digits}"
+        exact = Fraction(number) * NANOSECONDS[unit]
+        ties += exact.denominator == 2
+        expected = math.floor(exact + Fraction(1, 2))
+        for text in (f"{number}{unit}", f"{number} {unit}", f"{number}e0 {unit}"):
+            assert (nanoseconds(text), signed_nanoseconds(f"-{text}")) == (expected, -expected), text
+    assert ties or NANOSECONDS[unit] > 10**9
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(1.6e-9, 2), (0.5e-9, 1), (2.5e-9, 3), (-2.5e-9, -3), (0.4e-9, 0)])
+def test_text_rounds_like_a_number_of_seconds(seconds, expected):
+    spellings = (seconds, f"{seconds * 1e9:g} ns", f"{seconds * 1e9:g} nsec", f"{seconds:.10f}s", f"{seconds} s")
+    assert {signed_nanoseconds(spelling) for spelling in spellings} == {expected}
 
 
 def test_damaged_text_is_refused_or_means_the_same_for_memory():
