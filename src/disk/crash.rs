@@ -74,7 +74,6 @@ impl Disk {
     /// Gives a file a new inode, which frees it from the mappings of a crashed Python program and the locks of its C
     /// code. `renewed` is another name of it that has the new inode already.
     fn renew(&mut self, id: FileId, path: &Path, renewed: Option<&PathBuf>) -> io::Result<()> {
-        self.next_number(); // released fingerprints depend on the numbers of later syncs
         let (spare, old) = (self.spare_path(), fs::metadata(path)?);
         match renewed {
             Some(other) => fs::hard_link(other, &spare)?,

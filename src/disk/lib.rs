@@ -348,7 +348,7 @@ impl Disk {
     }
 
     /// Returns a new number for a sync.
-    pub fn next_number(&mut self) -> i64 {
+    fn next_number(&mut self) -> i64 {
         self.last_number += 1;
         self.last_number
     }

@@ -1,7 +1,6 @@
 """The folder of a host, and Python's side of its crash model, which is native and also serves commands.
 
-The patches in ``patches/filesystem`` report each operation before it is made. A sync's number is part of the run's
-fingerprint, so ``skip_number`` is called wherever released versions have drawn one.
+The patches in ``patches/filesystem`` report each operation before it is made.
 """
 
 from __future__ import annotations
@@ -72,7 +71,6 @@ class HostDisk:
         self.outside: dict[Inode, int] = {}  # the number of synced bytes of each real file that the host writes
         self._last_loop_sync = (0, 0)  # its number, and the incarnation's time at its end
         self._granted_sync = 0  # the last that counts as durable although the simulator has not completed it
-        self._mapped: set[Inode] = set()
         self.handles = FileHandles()
         self._temporary: str | None = None  # the root, or its parent
         self._root: str | None = None  # holds the folder, and the system files of commands
@@ -145,7 +143,6 @@ class HostDisk:
         with outside_hosts():
             if (path := self.find(inode_of(status))) is None:
                 return call()
-            self.native.skip_number()
             _announce(incarnation, self.native.before_change, path, start, end)
             try:
                 return call()
@@ -162,15 +159,11 @@ class HostDisk:
     def map(self, incarnation: Incarnation, inode: Inode) -> None:
         """Prepare for writes to a file that cannot be seen, such as those through memory."""
         if (path := self.find(inode)) is not None:
-            self._mapped.add(inode)
-            self.native.skip_number()
             self.native.map(incarnation.now_ns, path)
 
     def change_name(self, incarnation: Incarnation, kind: str, path: str, source: str, call: Callable[[], _R]) -> _R:
         """Make a call that changes a name, as described for ``FileSystem.before_naming``."""
         old = stat_or_none(path) if kind in ("rename", "remove") and self.contains(path) else None
-        if old and not stat.S_ISDIR(old.st_mode) and incarnation.now_ns > incarnation.kernel.sync_progress()[2]:
-            self.native.skip_number()
         arrives = kind in ("rename", "link") and not self.contains(source) and self.contains(path)
         arrives &= not incarnation.threading.has_native_locks  # SQLite may have synced the file unseen
         is_import = arrives and kind == "rename" and (new := stat_or_none(source)) and inode_of(new) in self.outside
@@ -181,7 +174,6 @@ class HostDisk:
             self._adopt(incarnation, path)
         if old is not None and old.st_nlink == 1:
             self.files.pop(inode_of(old), None)
-            self._mapped.discard(inode_of(old))
         if kind == "rename" and (moved := stat_or_none(path)) is not None and inode_of(moved) in self.files:
             self.files[inode_of(moved)] = path
         return result
@@ -211,8 +203,6 @@ class HostDisk:
             raise
         if inode is None:
             self.outside = dict.fromkeys(self.outside, NEVER)
-        for _ in self._mapped if inode is None else self._mapped & {inode}:
-            self.native.skip_number()
         kernel, is_loop = incarnation.kernel, running.thread is None
         duration_ns = kernel.sync(number, incarnation.now_ns, is_loop)
         if is_loop:
@@ -234,7 +224,7 @@ class HostDisk:
 
     def crash(self, crash: Crash, surviving: int, draw: Callable[[], int]) -> None:
         """Apply a crash. ``surviving`` is the number of the last sync on the engine's disk; ``draw`` returns a seed."""
-        self._waiters, self.files, self._mapped, self.outside = {}, {}, set(), {}
+        self._waiters, self.files, self.outside = {}, {}, {}
         (last_sync, synced_ns), self._last_loop_sync = self._last_loop_sync, (0, 0)
         losses: list[tuple[str, str]] = []
         self.losses.append((crash.time_ns, losses))

@@ -57,9 +57,6 @@ impl FileSystem {
         self.0.lock().reset();
     }
 
-    fn skip_number(&self) {
-        self.0.lock().next_number();
-    }
 
     fn before_change(
         &self,
