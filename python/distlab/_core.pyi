@@ -242,7 +242,7 @@ class History:
 class RequestGenerator:
     """The generator of an open-loop workload, for a caller that sends the requests itself. Clients are indices."""
 
-    def __new__(cls, workload: Mapping[str, Any], kv: Mapping[str, Any], seed: int) -> Self: ...
+    def __new__(cls, workload: Mapping[str, Any], seed: int) -> Self: ...
     def next_arrival(self, now_ns: int) -> tuple[int, int] | None:
         """Return the time and the client of the arrival after the one at ``now_ns``, or None at the end."""
 
@@ -694,8 +694,6 @@ class World:
         """Make the messages from and to a node use TCP. A paused peer accepts ``backlog`` of its connections."""
     def set_free(self, node: str) -> None:
         """Give a node an instant disk, an unlimited interface, and only the service times of rules that name it."""
-    def slow_computations(self) -> None:
-        """Make the factor of a slowdown apply to the timers that stand for computation, such as a MapReduce task."""
     def add_loops(self, count: int) -> None:
         """Give each client of the latest workload, a closed loop, this many more requests in flight."""
     def end_experiment(self) -> int:
@@ -838,8 +836,6 @@ class FileSystem:
         """Add a folder, whose files programs know with the prefix ``shown``."""
     def reset(self) -> None:
         """Forget all changes, and let the present files be the durable ones."""
-    def skip_number(self) -> None:
-        """Leave out one number of a sync."""
     def before_change(self, time_ns: int, path: str, start: int | None, end: int | None) -> None:
         """Announce a write of a range; without an end, a new size; without a start, an allocation."""
     def seal(self, path: str) -> None:

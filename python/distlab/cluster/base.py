@@ -165,8 +165,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         self._note_settings(settings)
         self._network_loss = 0.0 if network is None else float(network.loss)
         self._create_world(settings, nodes)
-        if hardware is not None:
-            self._world.slow_computations()
         if isinstance(service, Mapping):
             self._serve(service)
         if check_invariants is not False:

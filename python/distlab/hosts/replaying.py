@@ -28,7 +28,7 @@ __all__ = ["Entry", "LoggedWorld", "Position", "WorldLog", "refuse_lies"]
 
 CHANGES = frozenset(
     {
-        *("begin_schedule", "set_free", "slow_computations", "use_tcp"),
+        *("begin_schedule", "set_free", "use_tcp"),
         *("add_load", "call", "clear_trace", "complete_write", "deliver", "discard", "duplicate", "restate_timeline"),
         *("run_events", "run_op", "script_fates", "set_service", "set_trace", "settle", "start_nodes", "step", "watch"),
     }

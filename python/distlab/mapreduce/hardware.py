@@ -16,7 +16,7 @@ class Hardware(Savable, Mapping[str, Any]):
     """A set of cluster options: ``dl.MapReduce(**hardware)``.
 
     Unlike a :class:`distlab.Hardware`, it also has the size of the cluster and the costs of tasks. Add
-    ``hardware=dl.Hardware()`` to keep all its figures, and let ``slow(factor=...)`` stretch the tasks.
+    ``hardware=dl.Hardware()`` to keep all its figures.
 
     Examples
     --------

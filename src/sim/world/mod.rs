@@ -251,9 +251,6 @@ pub(crate) struct Core<P: Protocol> {
     /// Whether each node is free of the default costs, up to the last one that is.
     #[serde(default)]
     free: Vec<bool>,
-    /// Whether a slow processor also stretches the timers that stand for computation.
-    #[serde(default)]
-    slows_computations: bool,
     #[serde(default)]
     tcp: event_loop::tcp::Tcp,
     /// The first start in progress, if it is recorded or repeated.
@@ -337,7 +334,6 @@ impl<P: Protocol> World<P> {
             contents: None,
             starting: None,
             free: Vec::new(),
-            slows_computations: false,
         };
         let mut world = Self {
             seed,

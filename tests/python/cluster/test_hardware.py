@@ -192,18 +192,11 @@ def job_seconds(cluster, backups=False):
     return cluster.now
 
 
-def test_a_slow_worker_is_a_straggler_that_backups_overtake():
-    make = partial(dl.MapReduce, 5, seed=1, **DATACENTER)
+@pytest.mark.parametrize("options", [{}, {"service": "1ms"}, DATACENTER])
+def test_a_slow_worker_is_a_straggler_that_backups_overtake(options):
+    make = partial(dl.MapReduce, 5, seed=1, **options)
     slowed, helped = (job_seconds(make().slow("m0", factor=20), backups) for backups in (False, True))
     assert slowed > 2 * max(job_seconds(make()), helped)
-
-
-@pytest.mark.parametrize("options", [{}, {"service": "1ms"}])
-def test_without_hardware_tasks_keep_their_speed_and_a_warning_says_so(options):
-    cluster = dl.MapReduce(5, **options)
-    advice = advice_of(lambda: cluster.slow("m0", factor=20))
-    assert 'hardware="datacenter"' in advice and "service=" not in advice
-    assert job_seconds(cluster) < 20
 
 
 def one_task(**options):
@@ -222,8 +215,9 @@ def one_computation(**options):
 
 
 @pytest.mark.parametrize("begin", [one_task, one_call, one_computation])
-def test_running_work_loses_exactly_the_time_of_a_slowdown(begin):
-    (healthy, _, first), (slowed, node, second) = begin(**DATACENTER), begin(**DATACENTER)
+@pytest.mark.parametrize("options", [{}, DATACENTER])
+def test_running_work_loses_exactly_the_time_of_a_slowdown(begin, options):
+    (healthy, _, first), (slowed, node, second) = begin(**options), begin(**options)
     slowed.at(2).slow(node, factor=4, duration=12)  # does the work of 3 s
     assert healthy.run_until(first) and slowed.run_until(second)
     assert slowed.now - healthy.now == pytest.approx(9, abs=0.01)

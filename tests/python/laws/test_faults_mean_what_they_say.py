@@ -30,7 +30,7 @@ FAILOVER = {
 
 CLOCKS = {"Ntp", "Cristian", "Berkeley"}
 ONSET = 2
-NO_EFFECT = r"(\)|jump) has no effect|does not slow"
+NO_EFFECT = r"(\)|jump) has no effect"
 
 
 def store_of(name):

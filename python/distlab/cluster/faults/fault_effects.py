@@ -75,7 +75,6 @@ class Uses(NamedTuple):
     has_disk_work: bool = True  # whether it may queue I/O, whose duration depends on the disk's speed
     may_cache_writes: bool = True  # whether a crash can lose writes even if syncs take no time, as on a host
     times_its_work: bool = False  # whether a slowdown applies to work that needs no service time
-    computation: str = ""  # the name of its work that a slowdown stretches only under hardware=
 
 
 class FaultEffects(FaultCaveats, WarningScope):
@@ -248,8 +247,6 @@ class FaultEffects(FaultCaveats, WarningScope):
             if kind in _CHECKED and (_is_onset(kind, fields) or (kind == "crash" and skips_fsync)):
                 node = fields["node"] if self._world.has_node(fields["node"]) else None  # None for a role
                 uses = known[node] if node in known else known.setdefault(node, self._machine_use(node))
-                if everywhere and (fields.get("extra") or self._served_nodes) and not self._has_hardware:
-                    uses = uses._replace(computation="")  # a hazard need not slow all work
                 found.setdefault(kind, {}).setdefault(self._fault_obstacle(kind, fields, node, uses), {})[
                     fields["node"]
                 ] = None
@@ -286,11 +283,8 @@ class FaultEffects(FaultCaveats, WarningScope):
         """Return a problem and its explanation if a slow processor does not slow the node's work."""
         if uses.no_inputs:
             return "slow() has no effect", f"{uses.no_inputs}. Delay its messages with degrade_link(delay=...)"
-        if uses.computation and not self._has_hardware and fields.get("factor", 1) != 1:
-            advice = f"it applies only to the handling of messages. Create the cluster with {_HARDWARE}"
-            return f"slow(factor=...) does not slow {uses.computation}", advice
         problem, served = "slow(factor=...) has no effect", self._served_nodes
-        if served is None or node in served or fields.get("extra") or uses.computation:
+        if served is None or node in served or fields.get("extra"):
             return None
         if self._is_free_client(node):
             return problem, _FREE_CLIENT

@@ -381,10 +381,9 @@ class FaultVerbs:
     ) -> Self:
         """Multiply the service time of nodes by ``factor`` and add ``extra``. The defaults end the fault.
 
-        The service time is 0 unless the cluster has ``hardware=`` or ``service=``, so ``factor`` alone needs one of
-        them. Only under ``hardware=`` does it also stretch the tasks of :class:`MapReduce`, the ``compute`` of
-        :class:`Rpc` and the programs of :class:`Dsm`. The fault and its repair also change the speed of such work in
-        progress, and of the inputs that are queued or in service.
+        The service time is 0 unless the cluster has ``hardware=`` or ``service=``. ``factor`` also stretches the tasks
+        of :class:`MapReduce`, the ``compute`` of :class:`Rpc` and the programs of :class:`Dsm`. The fault and its
+        repair also change the speed of such work in progress, and of the inputs that are queued or in service.
 
         On a server of a :class:`LoadBalancer`, ``factor`` also stretches the ``work``. ``extra`` is spent on one
         message at a time, whatever the ``workers``, and issues an :class:`AssumptionWarning`.

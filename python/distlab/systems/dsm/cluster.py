@@ -258,8 +258,7 @@ class Dsm(Cluster):
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        # Under hardware=, the fault also slows a program that starts later.
-        return uses._replace(computation="the work of programs" if self._runs or self._has_hardware else "")
+        return uses._replace(times_its_work=True)
 
     def _initial_content(self, initial: Mapping[str, int] | None) -> Content:
         self._initial = dict.fromkeys(self._places, 0)

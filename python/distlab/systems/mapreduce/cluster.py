@@ -252,8 +252,8 @@ class MapReduce(Gfs):
         self._journal.calls.clear()
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        runs_tasks = node in self._servers or (node is None and self._has_hardware)
-        return super()._configured_use(uses, node)._replace(computation="the tasks" if runs_tasks else "")
+        runs_tasks = node is None or node in self._servers
+        return super()._configured_use(uses, node)._replace(times_its_work=runs_tasks)
 
     def _restore(self) -> None:
         super()._restore()

@@ -389,7 +389,7 @@ class Rpc(Cluster):
             uses = uses._replace(no_writes=self._writes_only_at_start(node))
         compute = config["compute"] or self._node_setting(node, _RANDOM_COMPUTE, None)
         if config["cost"] or (compute and node in self.servers):
-            uses = uses._replace(computation="compute= and costs=")
+            uses = uses._replace(times_its_work=True)
         if config["transport"] == "tcp":
             return uses
         # A single server that responds at once makes no nested calls either.

@@ -57,7 +57,6 @@ impl FileSystem {
         self.0.lock().reset();
     }
 
-
     fn before_change(
         &self,
         time_ns: Time,

@@ -129,10 +129,6 @@ impl PyWorld {
             .and_then(|mut inner| inner.env.names.find(node).map(|id| inner.world.use_tcp(id, backlog)))
     }
 
-    fn slow_computations(&self) -> PyResult<()> {
-        self.0.open().map(|mut inner| inner.world.slow_computations())
-    }
-
     fn add_loops(&self, count: u32) -> PyResult<()> {
         self.0.open().map(|mut inner| inner.world.add_loops(count))
     }

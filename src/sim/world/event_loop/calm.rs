@@ -112,7 +112,6 @@ impl<P: Protocol> Core<P> {
             disk_model: _,
             free: _,
             // Both loops treat these alike.
-            slows_computations: _,
             now: _,
             cause: _,
             queue: _,

@@ -108,8 +108,8 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
             if self.machine.disk.variations.is_some() {
                 self.core.note_timer_length(span.min);
             }
-            let is_stretched = self.core.slows_computations && P::is_computation(&timer);
-            self.set_timer(timer, if is_stretched { self.stretch(span) } else { span });
+            let span = if P::is_computation(&timer) { self.stretch(span) } else { span };
+            self.set_timer(timer, span);
         }
     }
 

@@ -422,20 +422,12 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Makes the factor of a slowdown apply to the timers that stand for computation, such as a MapReduce task.
-    #[doc(hidden)]
-    pub fn slow_computations(&mut self) {
-        self.core.slows_computations = true;
-    }
-
     /// Moves the ends of a node's running computations, before its processor gets a new factor.
     fn stretch_computations(&mut self, id: NodeId, factor: f64) {
-        if self.core.slows_computations {
-            let machine = &mut self.nodes[id.index()].machine;
-            let counter = machine.clock.counter_at(self.core.now);
-            machine.timers.stretch(counter, factor / machine.processor.factor, P::is_computation);
-            self.reclock(id);
-        }
+        let machine = &mut self.nodes[id.index()].machine;
+        let counter = machine.clock.counter_at(self.core.now);
+        machine.timers.stretch(counter, factor / machine.processor.factor, P::is_computation);
+        self.reclock(id);
     }
 
     /// Changes the speed of a node's disk, also for the reads, writes and syncs in its queue.

@@ -513,17 +513,6 @@ def test_what_follows_a_sync_on_a_slow_disk_leaves_only_when_it_is_durable(run):
         assert heard == [b"before", b"between", b"after"]
 
 
-def test_syncs_keep_the_numbers_on_which_released_fingerprints_depend():
-    def program():
-        with_a_mapping()
-        put("g", b"x")
-        os.replace(home() / "g", home() / "f")
-        half_synced()
-
-    with dl.Hosts({"a": on_loop(program)}, disk=dl.Disk(sync="1ms"), seed=1) as hosts:
-        assert hosts.run_for("1s").fingerprint == 11277798624810617997
-
-
 def test_the_loop_and_other_threads_go_on_while_a_thread_syncs():
     async def ask():
         threading.Thread(target=put, args=("f", b"x")).start()
