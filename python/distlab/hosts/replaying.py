@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 
 from .._core import FaultRun, World
 from ..cluster.faults.crash_points import CrashSearch, is_crash_point
-from ..cluster.faults.disk_errors import from_omission
 from ..cluster.faults.plan import Plan, from_core
 from ..errors import ClusterHalted, NotSimulated
 from .clock import NEVER
@@ -124,11 +123,6 @@ class LoggedWorld:
     def position(self) -> Position:
         """The present point in the run."""
         return Position(self._world.now, self._world.events, self._world.fingerprint)
-
-    def timeline(self) -> dict[str, Any]:
-        """Return the timeline, with disk errors in the form that users write."""
-        timeline: dict[str, Any] = dict(self._world.timeline())
-        return timeline | {"faults": list(map(from_omission, timeline["faults"]))}
 
     def observe(self, observer: Callable[[], Any] | None) -> None:
         """Set or remove the function that is called after every event."""

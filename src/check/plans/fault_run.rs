@@ -249,7 +249,7 @@ impl FaultRun {
     /// Counts the situations in which `fault` hits its node.
     pub(crate) fn observe<P: Protocol>(&mut self, world: &World<P>, fault: &Fault) {
         let mut count = |what: String| *self.seen.entry(what).or_default() += 1;
-        let Some(verb) = verb_of(fault) else { return count(fault.name().replace('_', " ")) };
+        let Some(verb) = verb_of(fault) else { return count(label(fault).replace('_', " ")) };
         let node = world.node(fault.nodes()[0]);
         let Some(state) = node.state() else { return count(format!("node {verb} that was down")) };
         let compared = self.criteria.amid.iter().flat_map(|situation| [&*situation.fact, &*situation.above]);

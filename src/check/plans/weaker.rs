@@ -58,6 +58,10 @@ fn weaker_faults(fault: &Fault) -> Vec<Fault> {
         Fault::DiskLie { node, probability } => {
             rarer(probability).map(|probability| Fault::DiskLie { node, probability }).into_iter().collect()
         }
+        Fault::DiskError { node, write, sync } => rarer_pairs(write, sync)
+            .into_iter()
+            .map(|(write, sync)| Fault::DiskError { node, write, sync })
+            .collect(),
         _ => Vec::new(),
     }
 }
@@ -174,6 +178,10 @@ mod tests {
             ),
             (Fault::Slow { node, factor: 99.0, extra: 1 << 40 }, Fault::Slow { node, factor: 1.0, extra: 0 }),
             (Fault::ClockJump { node, by: -(1 << 40) }, Fault::ClockJump { node, by: 1 << 40 }),
+            (
+                Fault::DiskError { node, write: p(1.0), sync: p(0.5) },
+                Fault::DiskError { node, write: p(0.0), sync: p(0.0) },
+            ),
             (Fault::DiskLie { node, probability: p(1.0) }, Fault::DiskLie { node, probability: p(0.0) }),
         ];
         for (fault, repair) in cases {

@@ -230,6 +230,17 @@ pub enum Fault {
         /// The fault to apply.
         fault: Box<Fault>,
     },
+    /// Makes writes and syncs fail with `EIO`. Only a node that keeps real files, such as a host, can notice that.
+    DiskError {
+        /// The node with the faulty disk.
+        node: NodeId,
+        /// The probability that a write fails.
+        #[serde(default)]
+        write: Probability,
+        /// The probability that a sync fails.
+        #[serde(default)]
+        sync: Probability,
+    },
 }
 
 /// The link faults of [`Fault::Weather`]: loss, duplication, corruption and extra delay.
@@ -284,6 +295,7 @@ impl Fault {
             | Self::ClockThaw { node }
             | Self::DiskLie { node, .. }
             | Self::DiskSlow { node, .. }
+            | Self::DiskError { node, .. }
             | Self::DiskFull { node, .. } => vec![node],
             Self::Omit { node, peer, .. } => [node].into_iter().chain(peer).collect(),
             Self::Lie { node, peer, how, .. } => {
@@ -332,6 +344,7 @@ impl Fault {
             Self::DiskLie { node, .. } => Self::DiskLie { node, probability: NEVER },
             Self::DiskSlow { node, .. } => Self::DiskSlow { node, factor: 1.0, extra: 0 },
             Self::DiskFull { node, .. } => Self::DiskFull { node, full: false },
+            Self::DiskError { node, .. } => Self::DiskError { node, write: NEVER, sync: NEVER },
             Self::Whoever { ref role, stand_in, ref fault } => match fault.repair()? {
                 Self::Heal => Self::Heal,
                 repair => Self::Whoever { role: role.clone(), stand_in, fault: Box::new(repair) },

@@ -176,6 +176,15 @@ pub enum FaultKind {
         /// The probability that a message is falsified.
         rate: Probability,
     },
+    /// The writes and syncs of a node's files fail.
+    DiskError {
+        /// The probability that a write fails.
+        #[serde(default)]
+        write: Probability,
+        /// The probability that a sync fails.
+        #[serde(default)]
+        sync: Probability,
+    },
 }
 
 /// The kind of target that a fault applies to.
@@ -583,6 +592,10 @@ impl FaultKind {
             Self::DiskFull => {
                 ("full", Fault::DiskFull { node, full: true }, Fault::DiskFull { node, full: false })
             }
+            Self::DiskError { write, sync } => {
+                let error = |write, sync| Fault::DiskError { node, write, sync };
+                ("error", error(write, sync), error(Probability::NEVER, Probability::NEVER))
+            }
             Self::Isolate => {
                 return Injection {
                     resource: Resource::Links,
@@ -745,6 +758,7 @@ mod tests {
             FaultKind::DiskLie { probability: p(0.5) },
             FaultKind::DiskSlow { factor: 100.0, extra: 0 },
             FaultKind::DiskFull,
+            FaultKind::DiskError { write: p(0.1), sync: p(0.5) },
             FaultKind::Cut { oneway: false },
             FaultKind::Cut { oneway: true },
             FaultKind::Weather(weather.clone()),

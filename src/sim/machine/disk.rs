@@ -92,6 +92,9 @@ pub(crate) struct Disk<P: Protocol> {
     /// Whether the node keeps real files (see `file_system.rs`).
     #[serde(skip)]
     has_files: bool,
+    /// The probabilities that a write and a sync of such files fail.
+    #[serde(default)]
+    pub(crate) errors: (Probability, Probability),
     /// Whether a crash has interrupted the latest handler. That crash undoes exactly the writes that are not durable.
     #[serde(default)]
     pub(crate) is_interrupted: bool,
@@ -151,6 +154,7 @@ impl<P: Protocol> Disk<P> {
             extra: 0,
             full: false,
             has_files: false,
+            errors: Default::default(),
             is_interrupted: false,
             variations: None,
             file_bytes: 0,
@@ -232,6 +236,8 @@ impl<P: Protocol> Disk<P> {
             transferred: _,
             overtaken: _,
             unseen_loss: _,
+            // Only a node with files reads this, through the backend that both loops share.
+            errors: _,
         } = self;
         let DiskModel { speed, sync: _, fsync: _ } = model;
         (self.is_settled() && self.durable() && self.needs_no_undo(model))

@@ -1,15 +1,7 @@
 //! The simulator's side of a node that keeps real files. It is internal to distlab, and is never saved.
-//!
-//! [`Fault`] is released, and cannot gain a variant. So a disk error is an omission of the kind [`DISK_ERROR`], whose
-//! probabilities for sending and receiving are those for writes and syncs. Plans repair, aim and shrink it as such.
 use crate::Time;
-use crate::faults::fault::Fault;
 use crate::network::transfer::transfer_time;
 use crate::random::rng::Probability;
-use crate::values::label::label;
-
-/// The kind of the omissions that are disk errors. No message has it.
-pub(crate) const DISK_ERROR: &str = "<disk error>";
 
 /// A request of a node with files. From the first on, its disk reports being full instead of holding back syncs.
 #[doc(hidden)]
@@ -21,7 +13,7 @@ pub enum FileSystemCall {
     Transfer(u64),
     /// Kills the node's process, and starts it again after a time.
     Restart(Time),
-    /// Crashes the node as [`Fault::Crash`] does, and perhaps restarts it, at times of the world.
+    /// Crashes the node as [`Fault::Crash`](crate::Fault::Crash) does, and perhaps restarts it, at times of the world.
     Crash {
         at: Time,
         restart: Option<Time>,
@@ -45,16 +37,5 @@ pub struct DiskConditions {
 impl DiskConditions {
     pub fn transfer_time(&self, bytes: u64) -> Time {
         self.speed.map_or(0, |speed| transfer_time(bytes, speed))
-    }
-}
-
-impl Fault {
-    /// Returns the name of the fault's kind, for traces and reports.
-    #[doc(hidden)]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Omit { kind: Some(kind), .. } if kind == DISK_ERROR => "disk_error",
-            _ => label(self),
-        }
     }
 }

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
 from ...errors import ParameterError
-from .disk_errors import refuse_disk_errors, with_disk_errors, with_stand_in
+from .disk_errors import refuse_disk_errors
 from .fault_spans import fault_parts
 from .injection import Hazard
 from .plan import Plan, from_core
@@ -405,7 +405,7 @@ def draw_plan(
     cluster._check_faults(hazard["strike"] for hazard in given)  # the plan may have none by chance
     refuse_disk_errors(() if cluster._traits.has_files else (hazard["strike"] for hazard in given))
     data: dict[str, Any] = {
-        "hazards": [with_stand_in(index, hazard) for index, hazard in enumerate(given)],
+        "hazards": given,
         "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
         "zones": list(map(list, zones)),
         "from": start_ns,
@@ -417,9 +417,7 @@ def draw_plan(
         if "whoever" in fault:  # the placeholder is a random node, and the same in a fault and its repair
             aimed = fault["whoever"]
             aimed["role"] = aimed["role"].replace(" #{}", f" #{nodes.index(aimed['stand_in'])}")
-    faults = ((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
-    has_files = cluster._traits.has_files
-    drawn = Plan(((at, with_disk_errors(fault, given)) for at, fault in faults) if has_files else faults)
+    drawn = Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
     # Faults that hit one target at a time are not expected to cut links at once.
     drawn._dropped = [
         (start, end, is_independent, len(nodes) * is_over_budget)

@@ -36,7 +36,7 @@ from ...units import Duration
 from ._durations import in_nanoseconds
 from .crash_points import chosen_restarts, is_crash_point, is_in_handler, without_point
 from .delta_debugging import minimize
-from .disk_errors import as_omission, from_omission, refuse_disk_errors
+from .disk_errors import refuse_disk_errors
 from .event_schedule import IS_SHRINKING, EventSchedule, Step
 from .event_schedule import _ns as _ns
 from .injection import FaultVerbs
@@ -462,7 +462,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         refuse_disk_errors(() if cluster._traits.has_files else (fault for _, fault in plan))
         others = set(plan.nodes).difference(known)
         if not others:
-            return [(_ns(at), as_omission(fault)) for at, fault in plan]
+            return [(_ns(at), fault) for at, fault in plan]
         roles = cluster._named_roles  # reads the status of every node
         roles = (*roles, *(name for name in others if Target.parse(name).is_valid_for(known)))
         missing = sorted(others.difference(roles))
@@ -693,7 +693,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}{variations}")
 
     def _core(self) -> list[tuple[int, Any]]:
-        return [(_ns(at), as_omission(without_point(fault))) for at, fault in self]
+        return [(_ns(at), without_point(fault)) for at, fault in self]
 
     def _pairs(self) -> list[tuple[int, int | None]]:
         """Return the indices of each fault and of its repair."""
@@ -777,7 +777,6 @@ def to_core(fault: Fault, known: Sequence[str], known_roles: Sequence[str]) -> A
 
     The role is replaced by a placeholder: the name of a node that the fault does not otherwise mention.
     """
-    fault = as_omission(fault)
     roles = [it for it in named(fault) if it in known_roles and it not in known]
     if not roles:
         return fault
@@ -799,14 +798,14 @@ def to_core(fault: Fault, known: Sequence[str], known_roles: Sequence[str]) -> A
 def from_core(fault: Any) -> Any:
     """Return a fault of the simulator in the form that users write, with roles by name."""
     if isinstance(fault, str) or "whoever" not in fault:
-        return from_omission(fault)
+        return fault
     it = fault["whoever"]
     if _IN_GROUP in it["role"] and "partition" in it["fault"]:
         groups = [list(group) for group in it["fault"]["partition"]["groups"]]
         for role, _, index in (pair.partition(_IN_GROUP) for pair in reversed(it["role"].split(", "))):
             groups[int(index)].insert(0, role)
         return {"partition": {"groups": groups}}
-    return renamed(from_omission(it["fault"]), lambda name: it["role"] if name == it["stand_in"] else name)
+    return renamed(it["fault"], lambda name: it["role"] if name == it["stand_in"] else name)
 
 
 def brief(fault: Any) -> Any:

@@ -59,7 +59,7 @@ fn hazards_of(fault: &Fault) -> Vec<&'static str> {
             ];
             effects.into_iter().flatten().collect()
         }
-        _ => vec![fault.name()],
+        _ => vec![label(fault)],
     }
 }
 

@@ -118,7 +118,7 @@ impl<P: Protocol> World<P> {
                 return Some(Pending { id, at, armed: id, node: None, kind: PendingKind::Fault("step") });
             }
             Event::Fault(fault) => {
-                let kind = PendingKind::Fault(fault.name());
+                let kind = PendingKind::Fault(label(fault));
                 return Some(Pending { id, at, armed: id, node: None, kind });
             }
         };

@@ -6,7 +6,7 @@ use crate::interface::joining::{Calls, Origin};
 use crate::interface::operation::Outcome;
 use crate::interface::serving::Statement;
 use crate::machine::disk::{HeldOutput, SyncStatus};
-use crate::machine::file_system::{DISK_ERROR, DiskConditions, FileSystemCall};
+use crate::machine::file_system::{DiskConditions, FileSystemCall};
 use crate::machine::node::Machine;
 use crate::network::links::Fate;
 use crate::network::transfer::Transfer;
@@ -185,10 +185,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         } else {
             0
         });
-        let errors =
-            self.machine.omissions.iter().find(|omission| omission.kind.as_deref() == Some(DISK_ERROR));
-        let (write_errors, sync_errors) =
-            errors.map(|errors| (errors.send, errors.receive)).unwrap_or_default();
+        let (write_errors, sync_errors) = self.machine.disk.errors;
         DiskConditions { is_full, write_errors, sync_errors, speed: self.core.disk_of(node).speed }
     }
 

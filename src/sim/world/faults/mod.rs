@@ -14,13 +14,12 @@ use crate::faults::fault::{Crash, Fault};
 use crate::interface::joining::PartId;
 use crate::machine::backlog::Slowdown;
 use crate::machine::clock::Wander;
-use crate::machine::file_system::DISK_ERROR;
 use crate::machine::node::Omission;
 use crate::random::rng::Probability;
 use crate::recorders::node_load::Levels;
 use crate::recorders::timeline::Change;
 use crate::recorders::trace::{NO_NODE, RowKind};
-use crate::{Content, NodeId, Protocol, StepKind, Storage, Time};
+use crate::{Content, NodeId, Protocol, StepKind, Storage, Time, label};
 use roles::roles_in_groups;
 
 impl<P: Protocol> World<P> {
@@ -99,7 +98,7 @@ impl<P: Protocol> World<P> {
                 Error::parameter("to", &self.nodes[to.index()].name, "another node, different from `from`"),
             ),
             Fault::Partition { groups } => self.check_groups(groups, &[]),
-            Fault::Omit { kind: Some(kind), .. } if kind != DISK_ERROR => self.check_message_kind(part, kind),
+            Fault::Omit { kind: Some(kind), .. } => self.check_message_kind(part, kind),
             Fault::Lie { how, kind, .. } => self.check_lie(part, how, kind.as_deref()),
             Fault::Weather { weather, .. } => match &weather.delay {
                 Some(delay) => Ok(delay.check().map_err(|it| it.within("delay"))?),
@@ -228,6 +227,9 @@ impl<P: Protocol> World<P> {
                 self.nodes[node.index()].machine.disk.set_full(*full);
                 self.settle_disk(node);
             }
+            &Fault::DiskError { write, sync, .. } => {
+                self.nodes[node.index()].machine.disk.errors = (write, sync)
+            }
             Fault::Whoever { .. } => unreachable!("faults by role are handled by the caller"),
         }
         Ok(())
@@ -237,7 +239,7 @@ impl<P: Protocol> World<P> {
     fn record_fault(&mut self, node: NodeId, fault: &Fault) {
         self.log_fault(fault);
         self.core.trace.record_change(Change::of_fault(self.core.now, fault.clone()));
-        self.core.summarize(row_kind(fault), node, 0, fault.name());
+        self.core.summarize(row_kind(fault), node, 0, label(fault));
         if let Some(handoffs) = &mut self.handoffs {
             handoffs.push_back(Handoff::Fault(fault.clone()));
         }

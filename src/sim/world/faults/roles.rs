@@ -67,7 +67,7 @@ impl<P: Protocol> World<P> {
             Some(fault) => self.apply_fault(&fault),
             None if role.contains(EXCEPT) || role.contains(AMONG) => Ok(()), // a node is spared on purpose
             None => {
-                let label = format!("{}: no node is {role}", inner.name());
+                let label = format!("{}: no node is {role}", crate::label(inner));
                 self.core.summarize(RowKind::Fault, NO_NODE, 0, &label);
                 Ok(())
             }
