@@ -63,7 +63,7 @@ fn write(bencher: Bencher, spawn: fn(&mut World<AnyNode>) -> Vec<NodeId>) {
         let clients = spawn(&mut world);
         world.run_until(2 * SECOND).unwrap();
         let mix = Mix::reads(0.0);
-        world.load(Workload { mix, limit: Some(WRITES), ..Workload::of(clients) }).unwrap();
+        world.load(Workload { mix, limit: Some(WRITES), ..Workload::of(clients) }, None).unwrap();
         world
     };
     bencher.counter(ItemsCount::new(WRITES)).with_inputs(store).bench_local_refs(|world| {

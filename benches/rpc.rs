@@ -30,7 +30,7 @@ fn world(config: Config) -> World<AnyNode> {
         limit: Some(CALLS),
         ..Workload::of(clients)
     };
-    world.load(load).unwrap();
+    world.load(load, None).unwrap();
     world
 }
 

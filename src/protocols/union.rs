@@ -265,9 +265,6 @@ macro_rules! protocols {
             fn compose(&self, request: &Request) -> Option<AnyCall> {
                 match self { $(Self::$Variant(node) => node.compose(request).map(AnyCall::$Variant),)* }
             }
-            fn compose_kv(&self, request: &distlab_sim::KvRequest) -> Option<AnyCall> {
-                match self { $(Self::$Variant(node) => node.compose_kv(request).map(AnyCall::$Variant),)* }
-            }
             fn compose_list(&self, request: &distlab_sim::Value) -> Option<AnyCall> {
                 match self { $(Self::$Variant(node) => node.compose_list(request).map(AnyCall::$Variant),)* }
             }

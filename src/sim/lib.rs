@@ -54,7 +54,7 @@ pub use interface::ids::{Label, NodeId, OpId, Reading, Span, Time};
 #[doc(hidden)]
 pub use interface::joining;
 pub use interface::monitor::{Broken, EachWrite, Monitor, NodeView, Step, StepKind, View};
-pub use interface::operation::{Access, Demand, KvRequest, Operation, Outcome, Request, Verb};
+pub use interface::operation::{Access, Demand, Operation, Outcome, Request, Verb};
 pub use interface::protocol::{Data, Protocol, Status, TimeEstimate};
 pub use interface::serving::{Serving, WorkName};
 pub use interface::storage::{Storage, Whole};

@@ -153,7 +153,7 @@ fn raft(seed: u64, fifo: bool, sync: Time, trace: TraceLevel) -> World<Snapshot<
     }
     let client = raft::Node::Client(raft::Client::new(raft::ClientConfig::new(servers)));
     world.spawn("client", Snapshot::new(client, peers)).unwrap();
-    world.load(Workload::of(vec![NodeId(3)])).unwrap();
+    world.load(Workload::of(vec![NodeId(3)]), None).unwrap();
     world.watch(Invariants::All).unwrap();
     world
 }

@@ -10,7 +10,7 @@ use super::{Answers, Op, Part};
 /// 1 from the first participant to each of the others, so that the sum of all keys stays constant.
 pub fn compose(request: &Request, participants: &[NodeId], width: u32) -> Vec<Part> {
     let (count, width) = (participants.len(), (width.max(1) as usize).min(participants.len()));
-    if count == 0 || matches!(request.kind, Access::Only(_)) {
+    if count == 0 || matches!(request.kind, Access::Only(_)) || request.kind.needs_store() {
         return Vec::new();
     }
     let first =

@@ -151,9 +151,9 @@ fn overlap_probability_matches_the_formula() {
             width: Span::exactly(u64::from(k)),
             ..Workload::of(vec![NodeId(0)])
         };
-        let mut generator = Generator::new(workload, 7, 0).unwrap();
+        let mut generator = Generator::new(workload, None, 7, 0).unwrap();
         let mut draw = || {
-            let request = generator.next_request();
+            let request = generator.next_request().clone();
             let keys = [request.key].into_iter().chain(request.others.iter().cloned());
             Footprint { reads: keys.map(|key| (key, 0)).collect(), writes: vec![] }
         };

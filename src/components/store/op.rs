@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Access, KvRequest, Operation, Outcome, Request, Value, Verb};
+use distlab_sim::{Access, Operation, Outcome, Request, Value, Verb};
 
 use super::{files, tablet};
 
@@ -212,22 +212,15 @@ impl Op {
         }
         let (key, value) = (request.key.clone(), request.value.clone());
         Some(match request.kind {
-            Access::Transfer => return None,
+            Access::Transfer | Access::Txn => return None,
             Access::Read => Self::Get { key },
             Access::Update | Access::Insert => Self::Put { key, value },
             Access::Scan => Self::Scan { key, count: request.count },
             Access::ReadModifyWrite => Self::Swap { key, value },
+            Access::Cas => Self::Cas { key, expected: request.expected.clone(), value },
+            Access::Delete => Self::Delete { key },
             Access::Only(verb) => return Self::compose_only(verb, key, value),
         })
-    }
-
-    /// Converts a compare-and-set or a delete of one key into an operation.
-    pub fn compose_kv(request: &KvRequest) -> Option<Self> {
-        match request.clone() {
-            KvRequest::Cas { key, expected, value } => Some(Self::Cas { key, expected, value }),
-            KvRequest::Delete { keys } if keys.len() == 1 => Some(Self::Delete { key: keys[0].clone() }),
-            _ => None,
-        }
     }
 
     fn compose_only(verb: Verb, key: Arc<str>, value: Value) -> Option<Self> {

@@ -176,7 +176,7 @@ impl Protocol for Node {
     fn compose(&self, request: &Request) -> Option<Call> {
         let index = Fingerprint::of(&request.key).checked_rem(self.count().into())? as u32;
         let to = self.peers.get(index as usize).copied().unwrap_or(NodeId(index));
-        Some(Call::Transfer { to, amount: self.balance.min(1) })
+        (!request.kind.needs_store()).then_some(Call::Transfer { to, amount: self.balance.min(1) })
     }
 
     fn describe(Call::Transfer { to, amount }: &Call, _: Option<&Reply>) -> Operation {

@@ -149,7 +149,7 @@ impl Protocol for Node {
     }
 
     fn compose(&self, request: &Request) -> Option<Call> {
-        Some(Call::Broadcast {
+        (!request.kind.needs_store()).then(|| Call::Broadcast {
             payload: request.value.clone(),
             wait: request.kind != Access::Only(Verb::Enqueue),
         })

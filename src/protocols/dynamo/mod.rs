@@ -73,8 +73,7 @@ pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
 pub use disk::{Disk, Hint, Record, Refusals, Write};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, KvRequest, NodeId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Value,
-    by_role,
+    Access, NodeId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Value, by_role,
 };
 pub use invariants::Monitor;
 pub use message::{
@@ -140,13 +139,9 @@ impl Protocol for Node {
             Access::Read => Some(Call::Get { key, manner }),
             Access::Update | Access::Insert => Some(Call::Put { key, value, context: None, manner }),
             Access::ReadModifyWrite => Some(Call::Update { key, value, manner }),
-            Access::Scan | Access::Transfer | Access::Only(_) => None,
+            Access::Delete => Some(Call::Put { key, value: None, context: None, manner }),
+            Access::Scan | Access::Transfer | Access::Only(_) | Access::Cas | Access::Txn => None,
         }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let (Self::Client(_), KvRequest::Delete { keys }) = (self, request) else { return None };
-        let manner = RequestOptions { brief: true, ..RequestOptions::default() };
-        (keys.len() == 1).then(|| Call::Put { key: keys[0].clone(), value: None, context: None, manner })
     }
     /// Returns the last of the siblings that were read, since a caller expects one value.
     fn result(call: &Call, reply: &Reply) -> Value {

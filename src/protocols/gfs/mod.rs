@@ -123,7 +123,7 @@ impl Protocol for Node {
     /// such as `("snapshot", path, to)`.
     fn compose(&self, request: &Request) -> Option<Call> {
         let Self::Client(_) = self else { return None };
-        let Value::List(words) = &request.value else { return None };
+        let (Value::List(words), false) = (&request.value, request.kind.needs_store()) else { return None };
         let text = |at: usize| if let Value::Text(it) = words.get(at)? { Some(it.clone()) } else { None };
         let number =
             |at: usize| if let Value::Int(it) = words.get(at)? { u64::try_from(*it).ok() } else { None };

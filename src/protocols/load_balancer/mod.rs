@@ -74,10 +74,8 @@ use config::{BackendConfig, Route};
 pub use disk::Disk;
 use distlab_components::store;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::joining::{CallResult, kv_request_list, parse_request, request_list, split_request};
-use distlab_sim::{
-    Cx, KvRequest, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Time, Value,
-};
+use distlab_sim::joining::{CallResult, parse_request, request_list, split_request};
+use distlab_sim::{Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Time, Value};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Failure, Msg, Reply, Timer};
 use message::{Connection, Forward, OF_PROBE};
@@ -239,6 +237,10 @@ impl Protocol for Node {
 
     fn compose(&self, request: &Request) -> Option<Call> {
         let Self::Client(client) = self else { return None };
+        if request.kind.needs_store() {
+            let list = Value::List(request_list(request, request.key.clone().into()));
+            return self.compose_list(&list).filter(|_| client.config.is_joined);
+        }
         let key = request.has_key.then(|| request.key.clone());
         let body = if client.config.is_joined {
             Value::List(request_list(request, key.clone().into()))
@@ -246,11 +248,6 @@ impl Protocol for Node {
             Value::Null
         };
         Some(Call::Request { key, demand: request.demand.map(Arc::new), body })
-    }
-
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let is_joined = matches!(self, Self::Client(client) if client.config.is_joined);
-        self.compose_list(&Value::List(kv_request_list(request).filter(|_| is_joined)?))
     }
 
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
@@ -285,7 +282,7 @@ fn describe_body(request: &Value, result: Value) -> Operation {
     // Reads and writes need no parsing.
     let known = ["read", "write"].into_iter().find(|known| *known == kind);
     if known.is_none()
-        && let Some(op) = parse_request(request, store::Op::compose, store::Op::compose_kv)
+        && let Some(op) = parse_request(request).as_ref().and_then(store::Op::compose)
     {
         return Operation { result, ..op.describe(None) };
     }

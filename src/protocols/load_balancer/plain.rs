@@ -183,7 +183,7 @@ impl PlainPool {
             number: 0,
             at_once: VecDeque::new(),
             latency: network.latency.clone(),
-            arrivals: Generator::new(workload.clone(), seed, 0).ok()?,
+            arrivals: Generator::new(workload.clone(), None, seed, 0).ok()?,
             client_of,
             clients: workload.clients.iter().map(client).collect::<Option<_>>()?,
             servers: config.servers.iter().map(server).collect::<Option<_>>()?,

@@ -36,7 +36,7 @@ fn pool(seed: u64, settings: &Json) -> World<Node> {
 
 fn load(world: &mut World<Node>, rate: f64, until: Time) {
     let arrivals = Arrivals::Poisson { rate };
-    world.load(Workload { arrivals, until: Some(until), ..Workload::of(vec![CLIENT]) }).unwrap();
+    world.load(Workload { arrivals, until: Some(until), ..Workload::of(vec![CLIENT]) }, None).unwrap();
 }
 
 /// Sends a request at each of `times`, and returns the times of their replies, all in milliseconds.

@@ -195,8 +195,8 @@ impl Protocol for Node {
         recorder.record(&state, None);
     }
 
-    fn compose(&self, _: &Request) -> Option<Call> {
-        Some(Call::Enter { hold: self.config.hold })
+    fn compose(&self, request: &Request) -> Option<Call> {
+        (!request.kind.needs_store()).then_some(Call::Enter { hold: self.config.hold })
     }
 
     fn outcome(reply: &Reply) -> Outcome {

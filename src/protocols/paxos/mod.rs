@@ -39,9 +39,7 @@ pub use config::{Config, Mutant};
 pub use disk::{Disk, Proposal, Slot, Snapshot, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{
-    Cx, KvRequest, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, RoleChanges, Status,
-};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, RoleChanges, Status};
 pub use invariants::Monitor;
 pub use message::Msg;
 pub use server::Server;
@@ -131,10 +129,6 @@ impl Protocol for Node {
             Self::Server(_) => None,
             Self::Client(_) => Some(Call::Execute { op: Op::compose(request)? }),
         }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let Self::Client(_) = self else { return None };
-        Some(Call::Execute { op: Op::compose_kv(request)? })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         raft::Node::describe(call, reply)

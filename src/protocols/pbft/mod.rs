@@ -58,8 +58,7 @@ pub use disk::{Disk, Slot, View, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, KvRequest, OpId, Operation, Outcome, Protocol, Request as WorkloadRequest, RoleChanges, Status,
-    by_role,
+    Cx, OpId, Operation, Outcome, Protocol, Request as WorkloadRequest, RoleChanges, Status, by_role,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{
@@ -122,10 +121,6 @@ impl Protocol for Node {
             Self::Client(_) => Some(Call::Execute { op: Op::compose(request)? }),
             Self::Server(_) => None,
         }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let Self::Client(_) = self else { return None };
-        Some(Call::Execute { op: Op::compose_kv(request)? })
     }
     fn describe(Call::Execute { op }: &Call, reply: Option<&Reply>) -> Operation {
         let answer = reply.and_then(|reply| match reply {

@@ -84,7 +84,7 @@ pub use distlab_components::answered::{Memory, Session};
 use distlab_components::membership::quorum;
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{KvRequest, Operation, Outcome, Protocol, Request, RoleChanges, Status, by_role};
+use distlab_sim::{Operation, Outcome, Protocol, Request, RoleChanges, Status, by_role};
 pub use invariants::Monitor;
 pub use log::{Command, Entries, Entry, Log};
 pub use message::{Call, Chunk, Msg, Reply, Response, Timer, Transition};
@@ -141,10 +141,6 @@ impl Protocol for Node {
             Self::Server(_) => None,
             Self::Client(_) => Some(Call::Execute { op: Op::compose(request)? }),
         }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let Self::Client(_) = self else { return None };
-        Some(Call::Execute { op: Op::compose_kv(request)? })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let answer = reply.and_then(|reply| match reply {

@@ -48,9 +48,7 @@ pub use config::{Acks, Authority, Config, Mutant, Readers, Replicate};
 pub use disk::{Disk, Log, PersistentState, Write};
 use distlab_components::store::{MachineKind, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{
-    Cx, KvRequest, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, RoleChanges, Status,
-};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, RoleChanges, Status};
 pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
 pub use server::{Link, RoleState, Server, Waiting};
@@ -183,10 +181,6 @@ impl Protocol for Node {
             Self::Client(_) => Some(Call::Execute { op: Op::compose(request)?, server: None }),
             Self::Server(_) | Self::Service(_) => None,
         }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let Self::Client(_) = self else { return None };
-        Some(Call::Execute { op: Op::compose_kv(request)?, server: None })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let answer = reply.and_then(|reply| match reply {

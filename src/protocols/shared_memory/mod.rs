@@ -158,7 +158,7 @@ impl Protocol for Machine {
     }
     /// Takes only reads and writes of declared variables: a lock belongs to a machine, and a caller has none.
     fn compose_list(&self, request: &Value) -> Option<Call> {
-        let call = distlab_sim::joining::parse_request(request, |request| self.compose(request), |_| None)?;
+        let call = self.compose(&distlab_sim::joining::parse_request(request)?)?;
         let (Call::Read { key } | Call::Write { key, .. }) = &call else { return None };
         self.config.variables.iter().any(|(name, _)| name == key).then_some(call)
     }

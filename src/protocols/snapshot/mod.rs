@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Crash, Cx, Effect, Json, KvRequest, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
+    Crash, Cx, Effect, Json, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
     RoleChanges, Span, StateRecorder, Status, TimeEstimate, lie, size_of_message,
 };
 pub use global::{Flaw, Global};
@@ -397,9 +397,6 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn compose(&self, request: &Request) -> Option<P::Call> {
         self.inner.compose(request)
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<P::Call> {
-        self.inner.compose_kv(request)
     }
     fn compose_list(&self, request: &distlab_sim::Value) -> Option<P::Call> {
         self.inner.compose_list(request)

@@ -64,8 +64,8 @@ pub use disk::{Disk, Write};
 use distlab_components::program::Op;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, KvRequest, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, RoleChanges,
-    Status, TimeEstimate, Value,
+    Access, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, RoleChanges, Status,
+    TimeEstimate, Value,
 };
 pub use invariants::Monitor;
 pub use message::{
@@ -162,16 +162,13 @@ impl Protocol for Node {
     }
     fn compose(&self, request: &Request) -> Option<Call> {
         let Self::Client(_) = self else { return None };
-        if request.kind == Access::Read {
-            let keys = [&request.key].into_iter().chain(request.others.iter()).cloned().collect();
-            return Some(Call::Read { keys });
-        }
-        Some(Call::Run { ops: Op::compose(request)? })
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        let (Self::Client(_), KvRequest::Delete { keys }) = (self, request) else { return None };
-        Some(Call::Run {
-            ops: keys.iter().map(|key| Op::Put { key: key.clone(), value: Value::Null }).collect(),
+        let keys = || [&request.key].into_iter().chain(request.others.iter()).cloned();
+        Some(match request.kind {
+            Access::Read => Call::Read { keys: keys().collect() },
+            Access::Delete => {
+                Call::Run { ops: keys().map(|key| Op::Put { key, value: Value::Null }).collect() }
+            }
+            _ => Call::Run { ops: Op::compose(request)? },
         })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {

@@ -99,7 +99,8 @@ impl Protocol for Node {
         RoleChanges::Anytime
     }
     fn compose(&self, request: &Request) -> Option<Call> {
-        matches!(self, Self::Proposer(_)).then(|| Call::Propose { value: request.value.clone() })
+        let is_accepted = matches!(self, Self::Proposer(_)) && !request.kind.needs_store();
+        is_accepted.then(|| Call::Propose { value: request.value.clone() })
     }
     fn describe(Call::Propose { value }: &Call, reply: Option<&Reply>) -> Operation {
         let result = if let Some(Reply::Chosen { value }) = reply { Some(value.clone()) } else { None };

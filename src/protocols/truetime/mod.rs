@@ -201,8 +201,8 @@ impl Protocol for Node {
     }
 
     /// Turns a workload request into a commit. Only daemons take part in workloads; masters return `None`.
-    fn compose(&self, _: &Request) -> Option<Call> {
-        (self.config.kind == Kind::Daemon).then_some(Call::Commit)
+    fn compose(&self, request: &Request) -> Option<Call> {
+        (self.config.kind == Kind::Daemon && !request.kind.needs_store()).then_some(Call::Commit)
     }
 
     fn outcome(reply: &Reply) -> Outcome {

@@ -98,7 +98,7 @@ pub(crate) fn compose_access(
     let is_access = |request: &Request| {
         matches!(request.kind, Access::Read | Access::Update) && request.others.is_empty()
     };
-    parse_request(request, |request| compose(request).filter(|_| is_access(request)), |_| None)
+    compose(&parse_request(request).filter(is_access)?)
 }
 
 impl Protocol for Node {

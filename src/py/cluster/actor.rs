@@ -19,9 +19,9 @@ use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::joining::{CallResult, Envelope, Envelopes};
 use distlab_sim::{
-    Broken, Cx, Effect, Fingerprint, Json, KvRequest, Monitor, NodeId, NodeView, OpId, Operation, Outcome,
-    Part, Protocol, Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage,
-    TimeEstimate, Value, View, Whole, lie,
+    Broken, Cx, Effect, Fingerprint, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part,
+    Protocol, Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage, TimeEstimate,
+    Value, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
@@ -489,12 +489,6 @@ impl Protocol for Actor {
             Self::Snapshot(node) => node.compose(request),
             Self::Host(host) => host.node.compose(request).map(Call::Python),
             Self::External => None,
-        }
-    }
-    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
-        match self.core() {
-            Self::Builtin(node) => node.compose_kv(request).map(|call| Call::Builtin(call.into())),
-            node => node.python()?.compose_kv(request).map(Call::Python),
         }
     }
     fn compose_list(&self, request: &Value) -> Option<Call> {

@@ -14,8 +14,7 @@ use distlab_py_convert::plain::{self, Plain, Shape, order};
 use distlab_py_convert::{room, value};
 use distlab_sim::joining::CallResult;
 use distlab_sim::{
-    Cx, KvRequest, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value,
-    Whole,
+    Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value, Whole,
 };
 use parking_lot::Mutex;
 use pyo3::exceptions::PyException;
@@ -409,14 +408,10 @@ impl Protocol for PyNode {
 
     /// Translates a request to one of the tuples `("read", key)`, `("write", key, value)`,
     /// `("scan", key, count)`, `("read_modify_write", key, value)`, `("transfer", keys)`,
-    /// `("command", command)` or, for operations of specific state machines, `(verb, key, value)`. For a
-    /// request with several keys, `key` is the list of all of them.
+    /// `("cas", key, expected, value)`, `("delete", key)`, `("txn", accesses)`, `("command", command)` or, for
+    /// operations of specific state machines, `(verb, key, value)`. For a request with several keys, `key` is the list of all of them.
     fn compose(&self, request: &Request) -> Option<Plain> {
         self.handlers.on_call.then(|| requests::call(request))
-    }
-
-    fn compose_kv(&self, request: &KvRequest) -> Option<Plain> {
-        requests::kv_call(request).filter(|_| self.handlers.on_call)
     }
 
     /// Splits a call such as `("write", key, value)` into its kind, key and argument.

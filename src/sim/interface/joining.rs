@@ -6,9 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use distlab_data::{Deserialize, Serialize};
 
-use crate::{
-    Access, Fault, KvRequest, NodeId, OpId, Operation, Outcome, Protocol, Request, Time, Value, Verb, label,
-};
+use crate::{Access, Fault, NodeId, OpId, Operation, Outcome, Protocol, Request, Time, Value, Verb, label};
 
 /// The index of a part.
 pub type PartId = u32;
@@ -104,26 +102,20 @@ pub fn request_list(request: &Request, key: Value) -> Arc<[Value]> {
         Access::Transfer => ["transfer".into(), key].into(),
         Access::Only(Verb::Command) => ["command".into(), value].into(),
         Access::Only(verb) => [label(&verb).into(), key, value].into(),
+        Access::Cas => ["cas".into(), key, request.expected.clone(), value].into(),
+        Access::Delete => ["delete".into(), key].into(),
+        Access::Txn => ["txn".into(), request.accesses.iter().map(access_list).collect()].into(),
     }
 }
 
-/// Like [`request_list`], for a compare-and-set, a delete or a transaction.
-pub fn kv_request_list(request: &KvRequest) -> Option<Arc<[Value]>> {
-    let triple = |access: Request| {
-        let kind = match access.kind {
-            Access::Read => "r",
-            Access::Only(Verb::Append) => "append",
-            _ => "w",
-        };
-        Value::from_iter([kind.into(), access.key.into(), access.value])
+/// Returns the list for one access of a transaction.
+fn access_list(access: &Request) -> Value {
+    let kind = match access.kind {
+        Access::Read => "r",
+        Access::Only(Verb::Append) => "append",
+        _ => "w",
     };
-    Some(match request.clone() {
-        KvRequest::Cas { key, expected, value } => ["cas".into(), key.into(), expected, value].into(),
-        KvRequest::Delete { keys } => {
-            ["delete".into(), key_or_list(keys.first()?.clone().into(), &keys[1..])].into()
-        }
-        KvRequest::Txn { accesses } => ["txn".into(), accesses.into_iter().map(triple).collect()].into(),
-    })
+    Value::from_iter([kind.into(), access.key.clone().into(), access.value.clone()])
 }
 
 fn key_or_list(key: Value, others: &[Arc<str>]) -> Value {
@@ -144,39 +136,20 @@ pub fn split_request(request: &Value) -> Option<(&str, &Value, &[Value])> {
     }
 }
 
-/// Reads a request, and passes it to the function for its type. This is the inverse of [`request_list`].
-pub fn parse_request<T>(
-    request: &Value,
-    ordinary: impl FnOnce(&Request) -> Option<T>,
-    kv: impl FnOnce(&KvRequest) -> Option<T>,
-) -> Option<T> {
-    match parse(request)? {
-        Parsed::Ordinary(request) => ordinary(&request),
-        Parsed::Kv(request) => kv(&request),
-    }
-}
-
-enum Parsed {
-    Ordinary(Request),
-    Kv(KvRequest),
-}
-
-fn parse(request: &Value) -> Option<Parsed> {
+/// Reads a request other than a transaction. This is the inverse of [`request_list`].
+pub fn parse_request(request: &Value) -> Option<Request> {
     let (kind, keys, arguments) = split_request(request)?;
     let (key, others) = match (kind, keys) {
         ("command" | "apply" | "query", _) | ("add" | "count", Value::Null) => Default::default(),
         _ => parse_keys(keys)?,
     };
-    let (mut count, null, only) = (1, &Value::Null, Access::Only);
+    let (mut count, mut expected, null, only) = (1, Value::Null, &Value::Null, Access::Only);
     let (kind, value) = match (kind, arguments) {
-        ("cas", [expected, value]) if others.is_empty() => {
-            return Some(Parsed::Kv(KvRequest::Cas {
-                key,
-                expected: expected.clone(),
-                value: value.clone(),
-            }));
+        ("cas", [old, new]) if others.is_empty() => {
+            expected = old.clone();
+            (Access::Cas, new)
         }
-        ("delete", []) => return Some(Parsed::Kv(KvRequest::Delete { keys: [&[key], &*others].concat() })),
+        ("delete", []) => (Access::Delete, null),
         ("read", []) => (Access::Read, null),
         ("write", [value]) => (Access::Update, value),
         ("read_modify_write", [value]) => (Access::ReadModifyWrite, value),
@@ -198,15 +171,7 @@ fn parse(request: &Value) -> Option<Parsed> {
         ("peek", [] | [Value::Null]) => (only(Verb::Peek), null),
         _ => return None,
     };
-    Some(Parsed::Ordinary(Request {
-        kind,
-        key,
-        others,
-        value: value.clone(),
-        count,
-        demand: None,
-        has_key: true,
-    }))
+    Some(Request { kind, key, others, value: value.clone(), count, expected, ..Request::default() })
 }
 
 type Key = Arc<str>;
@@ -247,8 +212,7 @@ mod tests {
     use crate::{Purpose, Rng};
 
     fn list_of(request: &Value) -> Option<Value> {
-        let ordinary = |request: &Request| Some(request_list(request, request.key.clone().into()));
-        parse_request(request, ordinary, kv_request_list).map(Value::List)
+        parse_request(request).map(|request| Value::List(request_list(&request, request.key.clone().into())))
     }
 
     #[test]

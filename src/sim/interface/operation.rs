@@ -22,6 +22,12 @@ pub struct Request {
     pub value: Value,
     /// The number of keys that a scan reads.
     pub count: u32,
+    /// The value that a compare-and-set expects. A workload never expects null.
+    #[serde(default)]
+    pub expected: Value,
+    /// The accesses of a transaction in order, each to one key.
+    #[serde(default)]
+    pub accesses: Vec<Request>,
     /// The cost and the priority that a trace gives it, if it has such columns.
     #[serde(default)]
     pub demand: Option<Demand>,
@@ -33,8 +39,17 @@ pub struct Request {
 /// A read of the empty key.
 impl Default for Request {
     fn default() -> Self {
-        let (key, others) = Default::default();
-        Self { kind: Access::Read, key, others, value: Value::Null, count: 1, demand: None, has_key: true }
+        Self {
+            kind: Access::Read,
+            key: Arc::default(),
+            others: no_keys(),
+            value: Value::Null,
+            count: 1,
+            expected: Value::Null,
+            accesses: Vec::new(),
+            demand: None,
+            has_key: true,
+        }
     }
 }
 
@@ -52,40 +67,13 @@ pub struct Demand {
     pub idempotent: Option<bool>,
 }
 
-/// A request of a workload for which [`Access`] has no kind. [`Protocol::compose_kv`](crate::Protocol::compose_kv)
-/// translates it into a call.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum KvRequest {
-    /// Compare-and-set: write a key if it has the expected value.
-    Cas {
-        /// The key.
-        key: Arc<str>,
-        /// The value that the key must have. A workload never expects null.
-        expected: Value,
-        /// The new value, which is unique within a workload.
-        value: Value,
-    },
-    /// Delete keys atomically.
-    Delete {
-        /// The distinct keys, as many as the workload's width.
-        keys: Vec<Arc<str>>,
-    },
-    /// A transaction that mixes reads with writes or appends.
-    Txn {
-        /// The accesses in order, each to one key.
-        accesses: Vec<Request>,
-    },
-}
-
 /// Returns the default of `Request::others`: an empty list.
 fn no_keys() -> Arc<[Arc<str>]> {
     Arc::new([])
 }
 
 /// The kinds of request: those of the YCSB core workloads, bank transfers, and operations of specific state
-/// machines.
+/// machines and stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
@@ -103,6 +91,20 @@ pub enum Access {
     Transfer,
     /// An operation that only some state machines support.
     Only(Verb),
+    /// Compare-and-set: write a key if it has the [`expected`](Request::expected) value.
+    Cas,
+    /// Delete keys atomically.
+    Delete,
+    /// A transaction whose [`accesses`](Request::accesses) mix reads with writes or appends.
+    Txn,
+}
+
+impl Access {
+    /// Returns `true` if the kind has a meaning only for a key-value store. A protocol that turns all other requests
+    /// into the same call should refuse these.
+    pub fn needs_store(self) -> bool {
+        matches!(self, Self::Cas | Self::Delete | Self::Txn)
+    }
 }
 
 /// An operation that only some state machines support.

@@ -14,7 +14,7 @@ use super::context::Cx;
 use super::ids::{NodeId, OpId, Reading, Time};
 use super::joining::{self, CallResult, Envelopes};
 use super::monitor::Monitor;
-use super::operation::{KvRequest, Operation, Outcome, Request};
+use super::operation::{Operation, Outcome, Request};
 use super::storage::Storage;
 use crate::faults::fault::Crash;
 use crate::faults::lie;
@@ -42,7 +42,7 @@ impl<T: Clone + Debug + Ord + Hash + Serialize + DeserializeOwned + Send + Sync 
 /// | purpose | methods |
 /// |---|---|
 /// | handlers | `on_start`, `on_message`, `on_timer`, `on_call` |
-/// | workloads and histories | `compose`, `compose_kv`, `describe`, `outcome` |
+/// | workloads and histories | `compose`, `describe`, `outcome` |
 /// | status, traces and plots | `status`, `traced_role`, `role_changes`, `time` |
 /// | disks, crashes and edits | `format`, `watches`, `on_down`, `on_crash`, `on_kill`, `on_message_after_kill`, `response_while_paused`, `edited` |
 /// | sizes and kinds of messages | `weight`, `parent_kind`, `is_background_timer`, `is_background_message` |
@@ -106,10 +106,6 @@ pub trait Protocol: Data {
     /// Translates a workload's request into a call to this client node. Returns `None` if the node does not
     /// support the request.
     fn compose(&self, _request: &Request) -> Option<Self::Call> {
-        None
-    }
-    /// Like [`compose`](Self::compose), for a compare-and-set, a delete or a mixed transaction.
-    fn compose_kv(&self, _request: &KvRequest) -> Option<Self::Call> {
         None
     }
     /// Converts a call and its reply, if any, to the protocol-independent form that histories and checkers
@@ -290,7 +286,7 @@ pub trait Protocol: Data {
     /// Like [`compose`](Self::compose), for a request from another part.
     #[doc(hidden)]
     fn compose_list(&self, request: &Value) -> Option<Self::Call> {
-        joining::parse_request(request, |request| self.compose(request), |request| self.compose_kv(request))
+        self.compose(&joining::parse_request(request)?)
     }
     /// Returns the value that a caller in another part gets for `reply`.
     #[doc(hidden)]

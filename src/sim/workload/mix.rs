@@ -42,6 +42,12 @@ pub struct Mix {
     pub peek: f64,
     /// Run the next of the workload's custom commands.
     pub command: f64,
+    /// Compare-and-set one key. A request that has no recent value to expect is sent as a write.
+    pub cas: f64,
+    /// Delete keys.
+    pub delete: f64,
+    /// Run a transaction, in which each access reads or writes with equal probability.
+    pub txn: f64,
 }
 
 /// The core workloads of the Yahoo! Cloud Serving Benchmark (Cooper et al. 2010, table 2).
@@ -91,7 +97,7 @@ impl Mix {
         Self { read: probability, update: 1.0 - probability, ..Self::default() }
     }
 
-    /// Returns each kind with its name and weight, in declaration order.
+    /// Returns each kind that [`Kinds`] draws, with its name and weight, in declaration order.
     fn weights(&self) -> [(Access, &'static str, f64); 16] {
         [
             (Access::Read, "read", self.read),
@@ -113,19 +119,23 @@ impl Mix {
         ]
     }
 
+    /// Like [`weights`](Self::weights), for the kinds that `kv.rs` draws.
+    pub(super) fn store_weights(&self) -> [(Access, &'static str, f64); 3] {
+        [
+            (Access::Cas, "cas", self.cas),
+            (Access::Delete, "delete", self.delete),
+            (Access::Txn, "txn", self.txn),
+        ]
+    }
+
     fn total(&self) -> f64 {
         self.weights().iter().map(|(.., weight)| weight).sum()
     }
 
     /// Validates the weights. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
-        self.check_with(&[])
-    }
-
-    /// Validates the weights together with those of further kinds.
-    pub(super) fn check_with(&self, further: &[(&'static str, f64)]) -> Result<(), Invalid> {
         let mut total = 0.0;
-        for &(name, weight) in self.weights().map(|(_, name, weight)| (name, weight)).iter().chain(further) {
+        for (_, name, weight) in self.weights().into_iter().chain(self.store_weights()) {
             total += weight;
             if !(0.0..f64::INFINITY).contains(&weight) {
                 return Err(Invalid::new(name, weight, "a finite number, 0 or more"));

@@ -11,14 +11,13 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 pub use keys::Keys;
 use keys::{KeySource, Position};
-pub use kv::KvMix;
 use kv::KvState;
 use mix::Kinds;
 pub use mix::{Mix, Ycsb};
 use schedule::Timetable;
 pub use schedule::{RateCurve, RequestTrace, Schedule};
 
-use crate::interface::operation::{Access, KvRequest, Request, Verb};
+use crate::interface::operation::{Access, Request, Verb};
 use crate::invalid::Invalid;
 use crate::random::distribution::{Distribution, rounded};
 use crate::random::rng::{Purpose, Rng};
@@ -60,6 +59,15 @@ pub struct Workload {
     /// The custom commands, used in round-robin order if the mix contains commands.
     #[serde(default, with = "crate::basic")]
     pub commands: Arc<[Value]>,
+    /// The maximum number of accesses in a transaction of the mix.
+    #[serde(default)]
+    pub max_txn_length: u32,
+    /// Whether those transactions append to lists instead of overwriting values.
+    #[serde(default)]
+    pub appends: bool,
+    /// The number of writes after which a new key takes the place of a key, which keeps a history cheap to check.
+    #[serde(default)]
+    pub max_writes_per_key: Option<u32>,
 }
 
 /// Returns YCSB's default range of scan lengths.
@@ -118,15 +126,14 @@ impl Workload {
             limit: None,
             first_value: 0,
             commands: Arc::new([]),
+            max_txn_length: 0,
+            appends: false,
+            max_writes_per_key: None,
         }
     }
 
     /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
-        self.check_with(&KvMix::default())
-    }
-
-    fn check_with(&self, kv: &KvMix) -> Result<(), Invalid> {
         let mut clients = self.clients.clone();
         clients.sort_unstable();
         clients.dedup();
@@ -142,8 +149,8 @@ impl Workload {
             _ => {}
         }
         self.keys.check().map_err(|error| error.within("keys"))?;
-        self.mix.check_with(&kv.weights()).map_err(|error| error.within("mix"))?;
-        kv.check(self)?;
+        self.mix.check().map_err(|error| error.within("mix"))?;
+        self.check_kv()?;
         let Span { min, max } = self.scan_length;
         if !(1 <= min && min <= max && max <= u64::from(u32::MAX)) {
             return Err(Invalid::new(
@@ -209,21 +216,15 @@ pub struct Generator {
 
 impl Generator {
     /// Creates the generator for `workload`. Its random streams are derived from `seed` and from `index`, the
-    /// workload's number in the run.
-    pub fn new(workload: Workload, seed: u64, index: u32) -> Result<Self, Invalid> {
-        Self::with_kv(workload, KvMix::default(), None, seed, index)
-    }
-
-    /// Like [`new`](Self::new), but adds the requests of `kv`. `schedule` replaces the rate of an open loop.
-    pub fn with_kv(
+    /// workload's number in the run. `schedule` replaces the rate of an open loop.
+    pub fn new(
         workload: Workload,
-        kv: KvMix,
         schedule: Option<Schedule>,
         seed: u64,
         index: u32,
     ) -> Result<Self, Invalid> {
         let [times, requests] = [0, 1].map(|part| Rng::stream(seed, Purpose::Workload, index, part));
-        let next_value = workload.first_value;
+        let (next_value, kv) = (workload.first_value, workload.tracks_keys().then(Box::default));
         Self::try_from(Saved {
             workload,
             times,
@@ -236,7 +237,7 @@ impl Generator {
             expected: 0.0,
             row: 0,
             value_size: None,
-            kv: KvState::new(kv),
+            kv,
         })
     }
 
@@ -250,25 +251,27 @@ impl Generator {
         &self.workload
     }
 
-    /// Returns the settings of the workload's [`KvRequest`]s.
-    pub fn kv_mix(&self) -> KvMix {
-        self.kv.as_ref().map(|state| state.mix).unwrap_or_default()
-    }
-
     /// Returns the changing rate or the trace, if there is one.
     pub(crate) fn schedule(&self) -> Option<&Schedule> {
         self.timetable.as_ref().map(|it| &*it.schedule)
     }
 
-    /// Returns requests that every client must accept: one of each recorded kind, or else the first request.
+    /// Returns requests that every client must accept: one of each recorded kind or else the first request, and one of
+    /// each kind in the mix that [needs a store](Access::needs_store).
     pub(crate) fn probes(&self) -> Vec<Request> {
         let mut copy = self.clone();
-        match self.timetable.as_ref().and_then(Timetable::trace) {
+        let mut probes = match self.timetable.as_ref().and_then(Timetable::trace) {
             Some(trace) if !trace.distinct_kinds.is_empty() => {
                 trace.distinct_kinds.iter().map(|&kind| copy.complete(Some(kind), None).clone()).collect()
             }
-            _ => vec![copy.next_request()],
+            _ => vec![copy.draw_request(None).clone()],
+        };
+        for (kind, _, weight) in self.workload.mix.store_weights() {
+            if weight > 0.0 {
+                probes.push(Request { kind, ..probes[0].clone() });
+            }
         }
+        probes
     }
 
     /// Generates no arrival from `now` on.
@@ -285,24 +288,15 @@ impl Generator {
         clients.into_iter().filter_map(|client| self.after_reply(client, self.workload.from)).collect()
     }
 
-    /// Generates the request for the current arrival. It ignores a [`KvMix`]: see [`next_with`](Self::next_with).
-    pub fn next_request(&mut self) -> Request {
-        self.draw_request(None).clone()
-    }
-
-    /// Generates the request for the current arrival, and passes it to the function for its type.
-    pub fn next_with<T>(
-        &mut self,
-        ordinary: impl FnOnce(&mut Request) -> T,
-        kv: impl FnOnce(&KvRequest) -> T,
-    ) -> T {
-        let Some(mut state) = self.kv.take() else { return ordinary(self.draw_request(None)) };
-        let drawn = self.draw_kv(&mut state);
+    /// Generates the request for the current arrival.
+    pub fn next_request(&mut self) -> &mut Request {
+        let Some(mut state) = self.kv.take() else { return self.draw_request(None) };
+        self.draw_kv(&mut state);
         self.kv = Some(state);
-        drawn.as_ref().map_or_else(|| ordinary(&mut self.request), kv)
+        &mut self.request
     }
 
-    /// Generates the next ordinary request in place, with the given kind if there is one.
+    /// Generates the next request in place, with the given kind if there is one.
     fn draw_request(&mut self, kind: Option<Access>) -> &mut Request {
         let Some(timetable) = &self.timetable else { return self.complete(kind, None) };
         let (recorded, key, demand) = timetable.request(self.row, &mut self.requests);
@@ -332,7 +326,7 @@ impl Generator {
                 }
             }
             Access::Only(Verb::Command) => self.next_command(),
-            Access::Read | Access::Scan | Access::Transfer | Access::Only(_) => Value::Null,
+            _ => Value::Null,
         };
         let count = match kind {
             Access::Scan => self.requests.within(self.workload.scan_length) as u32,
@@ -460,9 +454,10 @@ struct Saved {
 
 impl TryFrom<Saved> for Generator {
     type Error = Invalid;
-    fn try_from(saved: Saved) -> Result<Self, Invalid> {
+    fn try_from(mut saved: Saved) -> Result<Self, Invalid> {
+        migrations::merge_kv_mix(&mut saved);
         let Saved { workload, keys, schedule, expected, kv, .. } = saved;
-        workload.check_with(&kv.as_ref().map(|state| state.mix).unwrap_or_default())?;
+        workload.check()?;
         if schedule.is_some() && matches!(workload.arrivals, Arrivals::Closed { .. }) {
             return Err(Invalid::new("arrivals", "closed", "an open loop, with a changing rate or a trace"));
         }

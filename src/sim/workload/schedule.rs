@@ -183,6 +183,13 @@ impl RequestTrace {
         {
             return Err(Invalid::new("trace", format!("{length} demands"), "none, or one for each time"));
         }
+        if let Some(kind) = self.distinct_kinds.iter().find(|kind| kind.needs_store()) {
+            return Err(Invalid::new(
+                "trace.kinds",
+                crate::label(kind),
+                "kinds other than cas, delete and txn",
+            ));
+        }
         if workload.commands.is_empty() && self.distinct_kinds.contains(&Access::Only(Verb::Command)) {
             return Err(Invalid::new("commands", "none", "one or more if the trace has commands"));
         }

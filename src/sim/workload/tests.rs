@@ -40,7 +40,7 @@ fn open(arrivals: Arrivals) -> Workload {
 
 /// Returns all arrivals of an open-loop workload.
 fn run(workload: Workload) -> Vec<Arrival> {
-    let mut generator = Generator::new(workload, 5, 0).unwrap();
+    let mut generator = Generator::new(workload, None, 5, 0).unwrap();
     let mut next = generator.start().pop();
     let mut all = Vec::new();
     while let Some(arrival) = next {
@@ -89,7 +89,7 @@ fn a_closed_loop_waits_for_replies() {
         limit: Some(6),
         ..Workload::of(clients(4))
     };
-    let mut generator = Generator::new(workload, 5, 0).unwrap();
+    let mut generator = Generator::new(workload, None, 5, 0).unwrap();
     assert_eq!(
         generator.start(),
         clients(4).into_iter().map(|client| Arrival { at: 110, client }).collect::<Vec<_>>()
@@ -108,7 +108,7 @@ fn requests_have_the_fields_of_their_kind() {
     let mix = Mix { scan: 1.0, read_modify_write: 1.0, ..one };
     let keys = Keys::Uniform { n: 10 };
     let workload = Workload { mix, keys, first_value: 100, ..Workload::of(clients(1)) };
-    let mut generator = Generator::new(workload, 5, 0).unwrap();
+    let mut generator = Generator::new(workload, None, 5, 0).unwrap();
     let (mut written, mut inserted) = (100, 10);
     for _ in 0..1000 {
         let request = generator.next_request();
@@ -137,10 +137,14 @@ fn the_mix_does_not_change_arrival_times() {
 #[test]
 fn a_saved_generator_resumes_at_the_same_state() {
     let keys = Keys::Latest { n: 10, exponent: 0.99 };
-    let mut ours =
-        Generator::new(Workload { mix: Ycsb::D.mix(), keys, ..open(Arrivals::Poisson { rate: 9.0 }) }, 5, 0)
-            .unwrap();
-    (0..100).for_each(|_| drop(ours.next_request()));
+    let mut ours = Generator::new(
+        Workload { mix: Ycsb::D.mix(), keys, ..open(Arrivals::Poisson { rate: 9.0 }) },
+        None,
+        5,
+        0,
+    )
+    .unwrap();
+    (0..100).for_each(|_| _ = ours.next_request());
     let bytes = postcard::to_stdvec(&ours).unwrap();
     let mut again: Generator = postcard::from_bytes(&bytes).unwrap();
     for i in 0..100 {
@@ -197,7 +201,7 @@ fn requests_have_width_distinct_keys() {
     let mix = Mix { transfer: 1.0, ..Mix::default() };
     for keys in [Keys::Uniform { n: 5 }, Keys::Zipf { n: 5, exponent: 100.0 }, Keys::Sequential { n: 5 }] {
         let workload = Workload { keys, mix, width: Span { min: 2, max: 5 }, ..Workload::of(clients(1)) };
-        let mut generator = Generator::new(workload, 1, 0).unwrap();
+        let mut generator = Generator::new(workload, None, 1, 0).unwrap();
         let mut seen = [0; 6];
         for _ in 0..400 {
             let request = generator.next_request();
@@ -237,15 +241,12 @@ fn an_invalid_schedule_is_refused() {
             Schedule::Trace(RequestTrace { distinct_kinds: vec![Access::Only(Verb::Command)], ..trace() }),
             "commands",
         ),
+        (Schedule::Trace(RequestTrace { distinct_kinds: vec![Access::Cas], ..trace() }), "trace.kinds"),
     ];
     for (schedule, parameter) in cases {
-        let error =
-            Generator::with_kv(open(Arrivals::Fixed { rate: 1.0 }), KvMix::default(), Some(schedule), 1, 0)
-                .unwrap_err();
+        let error = Generator::new(open(Arrivals::Fixed { rate: 1.0 }), Some(schedule), 1, 0).unwrap_err();
         assert_eq!(error.parameter, parameter);
     }
-    let error =
-        Generator::with_kv(Workload::of(clients(1)), KvMix::default(), Some(Schedule::Trace(trace())), 1, 0)
-            .unwrap_err();
+    let error = Generator::new(Workload::of(clients(1)), Some(Schedule::Trace(trace())), 1, 0).unwrap_err();
     assert_eq!(error.parameter, "arrivals");
 }

@@ -13,7 +13,7 @@ fn load(control: Control, mix: Mix, keys: Keys, limit: u64, seed: u64) -> (Clust
     let width = Span::exactly(2);
     let clients = cluster.clients.clone();
     let workload = Workload { keys, mix, width, limit: Some(limit), first_value: 1, ..Workload::of(clients) };
-    cluster.world.load(workload).unwrap();
+    cluster.world.load(workload, None).unwrap();
     assert!(cluster.run_until(200 * SECOND, |it| it.world.history().answered() >= limit), "{control:?}");
     let ended = |how| cluster.world.history().ops().iter().filter(|op| op.outcome() == how).count() as u64;
     let (committed, aborted) = (ended(Outcome::Ok), ended(Outcome::Fail));

@@ -62,7 +62,7 @@ fn run_under(hazards: Vec<Hazard>, seed: u64) -> Cluster {
     let (until, keys, mix) = (Some(CHAOS), Keys::Zipf { n: 10, exponent: 0.99 }, Ycsb::A.mix());
     let arrivals = Arrivals::Poisson { rate: 50.0 };
     let load = Workload { arrivals, keys, mix, until, ..Workload::of(clients.to_vec()) };
-    cluster.world.load(load).unwrap();
+    cluster.world.load(load, None).unwrap();
 
     let zones = vec![cluster.servers[..2].to_vec(), cluster.servers[2..4].to_vec()];
     let nemesis = Nemesis { hazards, zones, until: CHAOS, ..Nemesis::default() };

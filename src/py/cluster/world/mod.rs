@@ -51,7 +51,6 @@ use super::actor::{Actor, ActorMonitor};
 use super::explore;
 use super::owner::{Owned, Owner};
 use super::plans::{self, Planned, PyFaultRun};
-use super::requests::{read_workload, show_workload};
 use super::shown;
 
 /// A deterministic simulation of nodes.
@@ -326,9 +325,9 @@ impl PyWorld {
         value_size: Option<u16>,
     ) -> PyResult<u32> {
         let schedule: Option<Schedule> = schedule.map(|it| from_python(it, None, "workload")).transpose()?;
-        let (load, kv) = read_workload(workload, &self.0.open()?.env.names)?;
+        let load = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
         self.0.enter(workload.py(), |world| {
-            world.load_kv(load, kv, schedule).inspect(|&it| world.set_value_size(it, value_size))
+            world.load(load, schedule).inspect(|&it| world.set_value_size(it, value_size))
         })
     }
 
@@ -344,12 +343,7 @@ impl PyWorld {
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
         let inner = self.0.open()?;
-        inner
-            .world
-            .generators()
-            .iter()
-            .map(|generator| show_workload(py, &inner.env.names, generator))
-            .collect()
+        inner.world.workloads().map(|workload| to_python(py, Some(&inner.env.names), workload)).collect()
     }
 
     fn end_experiment(&self) -> PyResult<usize> {

@@ -3,42 +3,22 @@ use crate::error::Error;
 use crate::interface::operation::{Access, Request, Verb};
 use crate::machine::node::Node;
 use crate::recorders::history::Op;
-use crate::workload::{Arrival, Generator, KvMix, Schedule, Workload};
+use crate::workload::{Arrival, Generator, Schedule, Workload};
 use crate::world::{Core, Event, World};
 use crate::{NodeId, OpId, Protocol};
 
 impl<P: Protocol> World<P> {
-    /// Starts a workload. Returns its index, which its operations carry in the history.
+    /// Starts a workload. Returns its index, which its operations carry in the history. `schedule`, if given, replaces
+    /// the constant rate of an open loop.
     ///
     /// # Errors
-    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if the workload is
-    /// invalid or a client does not support its requests.
-    pub fn load(&mut self, workload: Workload) -> Result<u32, Error> {
-        self.load_scheduled(workload, None)
-    }
-
-    /// Like [`load`](Self::load), but `schedule`, if given, replaces the constant rate of an open loop.
-    ///
-    /// # Errors
-    /// As for [`load`](Self::load), and [`Error::Parameter`] if the schedule is invalid.
-    pub fn load_scheduled(&mut self, workload: Workload, schedule: Option<Schedule>) -> Result<u32, Error> {
-        self.load_kv(workload, KvMix::default(), schedule)
-    }
-
-    /// Like [`load_scheduled`](Self::load_scheduled), but the workload also sends the requests of `kv`.
-    ///
-    /// # Errors
-    /// As for [`load_scheduled`](Self::load_scheduled).
-    pub fn load_kv(
-        &mut self,
-        mut workload: Workload,
-        kv: KvMix,
-        schedule: Option<Schedule>,
-    ) -> Result<u32, Error> {
+    /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Parameter`] if the workload or the schedule
+    /// is invalid, or a client does not support its requests.
+    pub fn load(&mut self, mut workload: Workload, schedule: Option<Schedule>) -> Result<u32, Error> {
         workload.clients.iter().try_for_each(|&client| self.check_node(client))?;
         workload.from = workload.from.max(self.core.now);
         let number = self.core.loads.len() as u32;
-        let mut generator = Generator::with_kv(workload, kv, schedule, self.seed, number)?;
+        let mut generator = Generator::new(workload, schedule, self.seed, number)?;
         let mut probes = generator.probes();
         for &client in &generator.workload().clients {
             let node = &self.nodes[client.index()];
@@ -48,11 +28,6 @@ impl<P: Protocol> World<P> {
                 if state.compose(probe).is_none() {
                     return Err(unsupported(&generator, node.name(), probe.kind));
                 }
-            }
-            if let Some(refused) = kv.probes(&probes[0]).find(|probe| state.compose_kv(probe).is_none()) {
-                let allowed =
-                    "a mix without it, such as one of read and update: this system has no such operation";
-                return Err(Error::parameter("mix", crate::label(&refused), allowed));
             }
         }
         for Arrival { at, client } in generator.start() {
@@ -159,16 +134,17 @@ impl<P: Protocol> World<P> {
 }
 
 fn next_call<P: Protocol>(client: &Node<P>, generator: &mut Generator) -> Option<P::Call> {
-    let state = client.state().unwrap_or(client.spawned());
-    let ordinary = |request: &mut Request| {
-        set_lock_owner(request, client.name());
-        state.compose(request)
-    };
-    generator.next_with(ordinary, |request| state.compose_kv(request))
+    let request = generator.next_request();
+    set_lock_owner(request, client.name());
+    client.state().unwrap_or(client.spawned()).compose(request)
 }
 
 /// Returns the error for a client that does not accept a request of the given kind.
 fn unsupported(generator: &Generator, client: &str, kind: Access) -> Error {
+    if kind.needs_store() {
+        let allowed = "a mix without it, such as one of read and update: this system has no such operation";
+        return Error::parameter("mix", crate::label(&kind), allowed);
+    }
     if generator.schedule().and_then(Schedule::trace).is_none_or(|trace| trace.kinds.is_empty()) {
         return Error::parameter("clients", client, "nodes that accept a workload's requests");
     }

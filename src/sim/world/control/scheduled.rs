@@ -215,7 +215,7 @@ impl<P: Protocol> World<P> {
             }
         }
         for (generator, count) in core.loads.iter_mut().zip(drawn) {
-            (0..*count).for_each(|_| generator.next_with(|_| (), |_| ()));
+            (0..*count).for_each(|_| _ = generator.next_request());
         }
         for (load, client) in idle {
             core.queue.push(core.now, Event::Next { load, client });

@@ -34,12 +34,14 @@ def generator_of(options: ServerOptions, seed: int, end_ns: int) -> RequestGener
         "clients": list(range(len(options.clients))),
         "arrivals": {"poisson": {"rate": given["rate"]}},
         "keys": {"uniform": {"n": given.get("key_count", 10 if "txn" in weights else 2)}},
-        "mix": {"read": weights.pop("read", 0), "update": weights.pop("write", 0)},
+        "mix": {"update" if kind == "write" else kind: weight for kind, weight in weights.items()},
+        "max_txn_length": given.get("max_txn_length", 4),
+        "max_writes_per_key": given.get("max_writes_per_key", 16),
+        "appends": given["workload"] == "txn-list-append",
         "first_value": 1,
         "until": end_ns,
     }
-    limits = {name: given.get(name, default) for name, default in (("max_txn_length", 4), ("max_writes_per_key", 16))}
-    return RequestGenerator(workload, {**weights, **limits, "appends": given["workload"] == "txn-list-append"}, seed)
+    return RequestGenerator(workload, seed)
 
 
 def accesses_of(call: Any) -> list[tuple[str, str]]:
