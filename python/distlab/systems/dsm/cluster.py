@@ -258,7 +258,8 @@ class Dsm(Cluster):
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        return uses._replace(times_its_work=True)
+        # The requests of a workload compute nothing. Without one, the fault is for a program, which may start later.
+        return uses._replace(times_its_work=bool(self._runs) or not self._world.workloads())
 
     def _initial_content(self, initial: Mapping[str, int] | None) -> Content:
         self._initial = dict.fromkeys(self._places, 0)

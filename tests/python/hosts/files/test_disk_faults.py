@@ -72,14 +72,18 @@ def test_other_clusters_refuse_disk_errors(inject):
     ("call", "parameter"),
     [
         (lambda hosts: hosts.disk_error("a", sync=2), "sync"),
-        (lambda hosts: hosts.apply_fault({"disk_error": {"node": "a", "read": 1}}), "disk_error"),
-        (lambda hosts: hosts.nemesis(dl.Hazard({"disk_error": {"write": -1}}), until="1ms"), "disk_error.write"),
+        (lambda hosts: hosts.apply_fault({"disk_error": {"node": "a", "read": 1}}), "fault.disk_error"),
         (lambda hosts: dl.Hosts({"a": None}, file_system="ext4"), "file_system"),
     ],
 )
 def test_bad_arguments_are_named(call, parameter):
     with dl.Hosts({"a": None}) as hosts, pytest.raises(dl.ParameterError, match=f"^{parameter}: expected"):
         call(hosts)
+
+
+def test_a_hazard_with_a_bad_probability_is_refused():
+    with dl.Hosts({"a": None}) as hosts, pytest.raises(dl.ParameterError, match=r"disk_error\.write: .* from 0 to 1"):
+        hosts.nemesis(dl.Hazard({"disk_error": {"write": -1}}), until="1ms")
 
 
 def test_python_sees_that_the_disk_is_full(tmp_path):
