@@ -1,6 +1,6 @@
 //! Up to version 0.8.0, a Dynamo server stored its refused writes among the facts of its membership.
 //!
-//! Each refusal took two topics from [`FIRST_TOPIC`] on: one for its client and lane, and one for its sequence number.
+//! Each refusal took two topics from `FIRST_TOPIC` on: one for its client and lane, and one for its sequence number.
 //! A [`Write::Facts`] replaced the membership and all refusals, and changed either the membership or one refusal.
 use std::sync::Arc;
 

@@ -9,7 +9,7 @@
 //! They are never sorted by id, because ids depend on thread scheduling.
 use distlab_sim::NodeId;
 
-/// An encoded state. Use [`WorldModel::view`](super::Worlds::view) to read it.
+/// An encoded state. Use [`WorldModel::view`](super::WorldModel::view) to read it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State(pub(super) Box<[u32]>);
 

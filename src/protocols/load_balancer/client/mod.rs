@@ -34,7 +34,7 @@ const ALL_TRIES: u32 = 0;
 /// The number in the [`Timer::Timeout`] that ends a request at the deadline of its call.
 const DEADLINE: u32 = u32::MAX;
 
-/// Returns the `least_final_wait` of a client that was saved without one.
+/// Returns the default of `least_final_wait`.
 fn default_final_wait() -> Time {
     10_000_000_000
 }
