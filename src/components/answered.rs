@@ -137,16 +137,6 @@ impl<A: Clone + Default> Answered<A> {
         Once::Answer(served.answer.clone())
     }
 
-    /// Fast path for a new command of a known lane under [`Memory::All`]: records its sequence number, and
-    /// returns the slot in which the caller must store the result. Returns `None` and changes nothing for a
-    /// duplicate or an unknown lane. [`once`](Self::once) handles all cases.
-    pub fn next(&mut self, session: &Session) -> Option<&mut A> {
-        let at = self.find(session).ok()?;
-        let served = self.sessions.get_mut(at).filter(|it| it.seq < session.seq)?;
-        served.seq = session.seq;
-        Some(&mut served.answer)
-    }
-
     /// Opens a session for the registration `session`, and returns its opening time `t`. The session's
     /// sequence numbers start at `t << 32`. A duplicate registration returns the original time, as long as
     /// the session has not been evicted.

@@ -155,11 +155,6 @@ impl Findings {
         self.outcomes.len()
     }
 
-    /// Returns `true` if `outcome` has been found.
-    pub fn has(&self, outcome: &Outcome) -> bool {
-        self.outcomes.contains_key(outcome)
-    }
-
     /// Converts the findings to lists with their schedules. Cycles that were not checked count as deadlocks.
     pub fn show(mut self) -> FindingLists {
         for (key, (schedule, deadlock)) in self.suspected {

@@ -36,9 +36,6 @@ pub struct PaxosChecker {
 }
 
 impl PaxosChecker {
-    /// The names of the properties.
-    pub const INVARIANTS: &[&str] = &["OneValuePerBallot", "BallotsIncrease", "OneChosenValue"];
-
     /// Creates a checker. A value is chosen once `quorum` acceptors, by default a majority, have accepted its ballot.
     pub fn new(quorum: Option<usize>) -> Self {
         Self { quorum, ..Self::default() }

@@ -95,10 +95,6 @@ pub struct RaftChecker {
 }
 
 impl RaftChecker {
-    /// The names of the properties.
-    pub const INVARIANTS: &[&str] =
-        &["VoteOnce", "ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety"];
-
     /// Notes that a server has crashed, and whether it has lost writes that were not durable.
     pub fn crash(&mut self, node: NodeId, has_lost_writes: bool) {
         if let Some(server) = self.servers.get_mut(&node) {

@@ -74,11 +74,6 @@ impl<N: Copy + Ord> Membership<N> {
         Voters { incoming: &self.voters, outgoing: &self.outgoing }
     }
 
-    /// Returns `true` if `it` is a voter or a learner.
-    pub fn contains(&self, it: N) -> bool {
-        self.deciding().contains(it) || self.learners.contains(&it)
-    }
-
     /// Iterates over all members without duplicates: voters, then outgoing voters, then learners.
     pub fn iter(&self) -> impl Iterator<Item = N> + '_ {
         self.deciding().iter().chain(self.learners.iter().copied())

@@ -30,19 +30,14 @@ use super::word::{NIL, Word, is_reference, literal_index, object, place, referen
 use super::zone::{Event, Moment, START};
 
 impl State {
-    /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects.
-    /// `lane` is the seed: different values give independent hashes.
-    pub fn fingerprint(&self, program: &Program, lane: u64) -> u64 {
-        Fingerprint::of(&(self.control_fingerprint(program, lane, &[]), self.output_fingerprint(lane)))
-    }
-
     /// Returns a hash of the output.
     pub fn output_fingerprint(&self, lane: u64) -> u64 {
         Fingerprint::of(&(lane, self.output(), &self.machine.output.unfinished))
     }
 
-    /// Like [`Self::fingerprint`], but ignores the output, which cannot affect the future. The goroutines
-    /// whose numbers are in `pinned` are not interchangeable with others.
+    /// Returns a hash that is equal for states that differ only in the numbering of goroutines and objects, or in
+    /// the output, which cannot affect the future. Different values of `lane` give independent hashes. The
+    /// goroutines whose numbers are in `pinned` are not interchangeable with others.
     pub fn control_fingerprint(&self, program: &Program, lane: u64, pinned: &[u32]) -> u64 {
         let mut hasher = StateHasher::new(program, &self.machine, lane);
         self.end.as_ref().map(super::run::End::message).hash(&mut hasher.hash);

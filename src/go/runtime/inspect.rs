@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
-use super::deadlock::{Deadlock, Member};
+use super::deadlock::Member;
 use super::goroutine::{Goroutine, Status, Waits};
 use super::machine::CreationSite;
 use super::output::Output;
@@ -104,12 +104,6 @@ impl Run {
         &self.machine.output
     }
 
-    /// Returns the run's logical clock, which orders events with equal timestamps. It advances each time that
-    /// a goroutine stops running and, with several processors or a step cost, after each step.
-    pub fn moments(&self) -> u64 {
-        self.moments
-    }
-
     /// Returns a hash of the seed, the schedule and the output, for checking that two runs of a program are
     /// identical.
     pub fn fingerprint(&self) -> u64 {
@@ -127,12 +121,6 @@ impl Run {
     /// Returns `true` if the race detector ran out of vector clock slots and did not track some goroutines.
     pub fn race_detector_overflowed(&self) -> bool {
         self.machine.races.overflowed
-    }
-
-    /// Returns the cycles of goroutines that wait for each other's locks at present. Another goroutine may
-    /// still unlock one of the locks; [`Self::confirmed_deadlocks`] leaves such cycles out.
-    pub fn deadlocks(&self) -> &[Deadlock] {
-        &self.machine.deadlocks
     }
 
     /// Returns the lock order inversions: cycles of lock acquisitions that could deadlock in another

@@ -229,15 +229,6 @@ impl State {
         }
     }
 
-    /// Returns `true` if `steps`, which must be all enabled steps, can never lead to an end of the program.
-    /// Returns `false` if a short search cannot decide that, as for foreign goroutines.
-    ///
-    /// # Errors
-    /// None at present.
-    pub fn spins(&self, program: &Program, steps: &[Step]) -> Result<bool, Error> {
-        Ok(!steps.is_empty() && self.look_ahead(program, &mut NoHost, DEFAULT_STATES).hangs())
-    }
-
     /// Returns the goroutines that are blocked forever according to reachability or to `future`, the result
     /// of [`Self::look_ahead`].
     pub fn leaks_given(&self, program: &Program, future: &Future) -> Vec<Leak> {
@@ -327,7 +318,8 @@ impl Run {
         Some(state.certain_leaks(program, &mut NoHost, DEFAULT_STATES))
     }
 
-    /// Returns those of [`Self::deadlocks`] that no other goroutine is going to resolve with an unlock.
+    /// Returns the cycles of goroutines that wait for each other's locks, and that no other goroutine is going to
+    /// resolve with an unlock.
     pub fn confirmed_deadlocks(&self) -> Vec<Deadlock> {
         let mut deadlocks = self.machine.deadlocks.clone();
         if !deadlocks.is_empty()

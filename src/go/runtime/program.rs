@@ -266,16 +266,6 @@ pub struct Verb {
     pub precision: Option<u16>,
 }
 
-impl Verb {
-    /// The verb `%v`, which `Println` uses.
-    pub const PLAIN: Self = Self::letter('v');
-
-    /// Returns a verb without flags, width or precision.
-    pub const fn letter(letter: char) -> Self {
-        Self { letter, plus: false, sharp: false, left: false, zeros: false, width: 0, precision: None }
-    }
-}
-
 /// A `select` statement.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Select {

@@ -89,11 +89,6 @@ impl Proof {
         }
         Some(hash)
     }
-
-    /// Returns the total size of the proof's hashes in bytes.
-    pub fn size_bytes(&self) -> usize {
-        self.before.iter().chain(&self.after).chain(&self.siblings).map(Vec::len).sum()
-    }
 }
 
 fn pair_hash(scheme: &Scheme, hash: &[u8]) -> Option<PairHash> {

@@ -116,14 +116,6 @@ impl Shape {
         &self.order
     }
 
-    /// Returns the ring position of `key`, or `None` if the leaves are ordered by key.
-    pub fn position(&self, key: &Key) -> Result<Option<u128>, Error> {
-        match self.order {
-            Order::Sorted { .. } => Ok(None),
-            Order::Hashed { hash, bits, .. } => Ok(Some(position(hash, bits, key)?)),
-        }
-    }
-
     /// Returns the index of the leaf that holds `key`. Fails if the key's ring position is outside the tree's
     /// range.
     #[inline]

@@ -531,11 +531,6 @@ impl<'a> Walk<'a> {
         Self { owners, count, rack_of: Vec::new(), racks: 0 }
     }
 
-    /// Returns the length of each preference list.
-    pub fn count(&self) -> usize {
-        self.count
-    }
-
     /// Returns the preference list that starts at the virtual node with index `slot`.
     pub fn from(&self, slot: usize) -> Vec<u32> {
         let mut list: Vec<u32> = Vec::with_capacity(self.count);

@@ -78,11 +78,6 @@ impl Params {
         }
     }
 
-    /// Checks that all servers have weight 1. `what` describes the allowed values in the error.
-    pub fn unweighted(&self, what: &'static str) -> Result<(), Invalid> {
-        unweighted(&self.servers, what)
-    }
-
     /// Returns the approximate memory use in bytes.
     pub fn size_bytes(&self) -> usize {
         self.servers.size_bytes()

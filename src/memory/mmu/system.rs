@@ -2,9 +2,9 @@
 //! TLB invalidation.
 use distlab_sim::Invalid;
 
-use super::access::{Kind, NoObserver, Request, denied};
+use super::access::NoObserver;
 use super::entry::{Entry, EntryView, NONE, flag};
-use super::error::{Denial, Error};
+use super::error::Error;
 use super::machine::{MAX_SPACES, Machine};
 use super::pages::{Backing, PageId};
 use super::space::{Region, Rights, Space, SpaceId};
@@ -557,30 +557,5 @@ impl Machine {
     /// Allocates a frame for a page that is mapped explicitly.
     fn allocate_frame(&mut self, id: PageId, level: usize) -> Result<u32, Error> {
         self.frame_for_mapping(id, level, &mut NoObserver)
-    }
-
-    /// Checks an access without executing it. Returns the reason why [`translate`](Self::translate) would
-    /// deny it, or `None` if it is permitted.
-    pub fn allowed(
-        &self,
-        space: SpaceId,
-        page: u64,
-        kind: Kind,
-        supervisor: bool,
-    ) -> Result<Option<Denial>, Error> {
-        let at = self.alive(space)?;
-        let request = Request { space, page, kind, supervisor };
-        let flags = match self.leaf(space, page) {
-            Some(entry_id) => {
-                let entry = self.tables.get(entry_id);
-                if entry.has(flag::COPY_ON_WRITE) { entry.flags | flag::WRITABLE } else { entry.flags }
-            }
-            None => match (at.region(page), self.demand) {
-                (Some(region), _) => region.flags,
-                (None, Some(_)) => return Ok(None),
-                (None, None) => return Ok(Some(Denial::Unmapped)),
-            },
-        };
-        Ok(denied(flags, request))
     }
 }

@@ -6,9 +6,9 @@
 //!
 //! Memory use is bounded by a few blocks for a trace of any size. The background thread does not change the
 //! results.
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Chain, Cursor, Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
@@ -246,8 +246,6 @@ impl Blocks {
 /// An output file with optional compression.
 pub struct Sink {
     packed: Packed,
-    /// The temporary name and the final one; `None` if the file is written in place.
-    names: Option<(PathBuf, PathBuf)>,
 }
 
 enum Packed {
@@ -257,16 +255,6 @@ enum Packed {
 }
 
 impl Sink {
-    /// Creates a temporary file named `path` plus the suffix `.part`; [`finish`](Self::finish) renames it to
-    /// `path`. `level` is the compression level.
-    pub fn create(path: &Path, packing: Packing, level: i32) -> io::Result<Self> {
-        let mut part = path.to_path_buf().into_os_string();
-        part.push(".part");
-        let part = PathBuf::from(part);
-        let sink = Self::in_place(&part, packing, level)?;
-        Ok(Self { names: Some((part, path.to_path_buf())), ..sink })
-    }
-
     /// Writes directly to `path`, for a caller that renames or removes the file itself.
     pub fn in_place(path: &Path, packing: Packing, level: i32) -> io::Result<Self> {
         let file = File::create(path)?;
@@ -278,7 +266,7 @@ impl Sink {
             }
             Packing::Zstd => Packed::Zstd(zstd::stream::write::Encoder::new(file, level)?),
         };
-        Ok(Self { packed, names: None })
+        Ok(Self { packed })
     }
 
     /// Compresses and writes `bytes`.
@@ -290,22 +278,13 @@ impl Sink {
         }
     }
 
-    /// Finishes the compressed stream, and renames a temporary file to its final name.
+    /// Finishes the compressed stream.
     pub fn finish(self) -> io::Result<()> {
-        let ended = match self.packed {
+        match self.packed {
             Packed::Plain(mut to) => to.flush(),
             Packed::Gzip(to) => to.finish().map(drop),
             Packed::Zstd(to) => to.finish().map(drop),
-        };
-        let Some((part, path)) = self.names else { return ended };
-        ended.and_then(|()| fs::rename(&part, path)).inspect_err(|_| drop(fs::remove_file(&part)))
-    }
-
-    /// Closes the file without finishing it, and removes it if it is temporary.
-    pub fn abandon(self) {
-        drop(self.packed);
-        // Ignore errors: a leftover file is recognizable by its `.part` suffix.
-        let _ = self.names.map(|(part, _)| fs::remove_file(part));
+        }
     }
 }
 

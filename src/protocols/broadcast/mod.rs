@@ -161,12 +161,6 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// Creates a member that has not started yet.
-    pub fn new(config: Config) -> Self {
-        let (links, holdback, calls) = Default::default();
-        Self { config: config.into(), links, holdback, consensus: None, calls }
-    }
-
     /// Queues the messages that were accepted but not delivered before a restart.
     fn restore_queue(&mut self, cx: &mut Cx<'_, Self>) {
         for message in &cx.disk().delivered {

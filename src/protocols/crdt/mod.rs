@@ -215,11 +215,6 @@ impl Node {
         Cow::Owned(stored)
     }
 
-    /// Creates a node that has not started yet.
-    pub fn new(config: Config) -> Self {
-        Self { config: config.into(), ..Self::default() }
-    }
-
     fn is_causal(&self) -> bool {
         self.config.ship == Ship::Operations
             && self.config.causal

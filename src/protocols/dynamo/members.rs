@@ -18,7 +18,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, SortedMap, SortedSet};
+use distlab_sim::{NodeId, SortedSet};
 
 use super::ring::{Member, Ring, Step};
 use crate::gossip::Facts as Gossiped;
@@ -180,10 +180,5 @@ impl View {
     /// one.
     pub fn writes(&self) -> impl Iterator<Item = &Arc<Ring>> {
         std::iter::once(&self.ring).chain(self.next.as_ref().map(|it| &it.ring))
-    }
-
-    /// Returns the current members and the joining node, if any.
-    pub fn members(&self) -> SortedMap<NodeId, &Member> {
-        self.writes().flat_map(|it| it.members()).map(|it| (it.node, it)).collect()
     }
 }

@@ -150,11 +150,6 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// Creates a general that has not started yet.
-    pub fn new(config: Config) -> Self {
-        Self { config: config.into(), decided: None, heard: SortedMap::new(), lies: 0 }
-    }
-
     fn breaks(&self, rule: Mutant) -> bool {
         self.config.mutant == Some(rule)
     }

@@ -159,17 +159,6 @@ impl Protocol for Node {
 }
 
 impl Node {
-    /// Creates a node that has not started yet.
-    pub fn new(config: Config) -> Self {
-        let (lives, suspected) = (SortedMap::new(), SortedSet::new());
-        Self { config: config.into(), detector: detector::Node::default(), lives, suspected }
-    }
-
-    /// Returns the peers that this node currently suspects.
-    pub fn suspected(&self) -> &SortedSet<NodeId> {
-        &self.suspected
-    }
-
     fn breaks(&self, rule: Mutant) -> bool {
         self.config.mutant == Some(rule)
     }

@@ -126,14 +126,6 @@ impl Job {
         }
     }
 
-    /// Returns the `(bytes, records)` that a map task produces for a reduce task.
-    pub fn piece(&self, map: u32, reduce: u32) -> (u64, u64) {
-        match &self.pieces {
-            Pieces::Even(bytes) => (*bytes, 0),
-            Pieces::Table(rows) => rows[map as usize][reduce as usize],
-        }
-    }
-
     /// Returns the number of bytes that the given map outputs contain for a reduce task.
     pub fn partition_bytes(&self, reduce: u32, maps: &[MapOutputId]) -> u64 {
         match &self.pieces {

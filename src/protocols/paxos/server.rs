@@ -32,12 +32,6 @@ pub struct Server {
 }
 
 impl Server {
-    /// Creates a server that has not started yet.
-    pub fn new(config: Arc<Config>) -> Self {
-        let (chosen, replica) = Default::default();
-        Self { config, role: Role::Follower, leader: None, chosen, applied: 0, replica }
-    }
-
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         (self.applied, self.replica) = match &cx.disk().snapshot {
             Some(snapshot) => (snapshot.slot, snapshot.replica.clone()),

@@ -110,11 +110,6 @@ impl Kinds {
         (*known, *count) = (kind.into(), *count + 1); // a hint matches only a name with this address
         at
     }
-
-    /// Returns the count of `kind`.
-    pub fn of(&self, kind: &str) -> u64 {
-        self.counts.get(kind).copied().unwrap_or(0)
-    }
 }
 
 impl From<BTreeMap<Label, u64>> for Kinds {

@@ -1,7 +1,6 @@
 //! The operation mix of a workload, and the YCSB presets.
 use distlab_data::{Deserialize, Serialize};
 
-use super::keys::Keys;
 use crate::interface::operation::{Access, Verb};
 use crate::invalid::Invalid;
 use crate::random::rng::Rng;
@@ -79,14 +78,6 @@ impl Ycsb {
             Self::D => Mix { read: 0.95, insert: 0.05, ..none },
             Self::E => Mix { scan: 0.95, insert: 0.05, ..none },
             Self::F => Mix { read: 0.5, read_modify_write: 0.5, ..none },
-        }
-    }
-
-    /// Returns the key distribution of this workload, with `n` initial keys.
-    pub fn keys(self, n: u32) -> Keys {
-        match self {
-            Self::D => Keys::Latest { n, exponent: 0.99 },
-            _ => Keys::Zipf { n, exponent: 0.99 },
         }
     }
 }

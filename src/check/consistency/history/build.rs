@@ -157,11 +157,6 @@ impl Builder {
         self.accesses.add_list(elements)
     }
 
-    /// Returns the number of operations added so far.
-    pub fn len(&self) -> usize {
-        self.columns.process.len()
-    }
-
     /// Returns `true` if no operation has been added.
     pub fn is_empty(&self) -> bool {
         self.columns.process.is_empty()

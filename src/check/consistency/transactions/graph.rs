@@ -285,11 +285,6 @@ impl Graph {
         self.starts.len() - 1
     }
 
-    /// Returns the number of edges.
-    pub fn edges(&self) -> usize {
-        self.targets.len()
-    }
-
     /// Returns the outgoing edges of a node, as (target node, index of the link).
     pub fn successors(&self, node: u32) -> impl Iterator<Item = (u32, u32)> + '_ {
         let range = self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;

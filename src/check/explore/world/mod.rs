@@ -150,16 +150,6 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         &self.checker
     }
 
-    /// Returns the configuration of the model.
-    pub fn setup(&self) -> &Setup<P> {
-        &self.setup
-    }
-
-    /// Returns the names of the nodes, indexed by id.
-    pub fn names(&self) -> &[String] {
-        &self.names
-    }
-
     /// Returns a read-only view of `state`.
     pub fn view<'a>(&'a self, state: &'a State) -> View<'a, P> {
         View::new(self, state)

@@ -12,7 +12,6 @@ pub struct View<'a, P: Protocol> {
     pub(super) words: &'a [u32],
     pub(super) layout: Layout,
     pub(super) tables: &'a Tables<P>,
-    pub(super) names: &'a [String],
     pub(super) spawned: &'a [P],
     pub(super) ops: &'a [Invocation<P>],
     pub(super) splits: &'a [Partition],
@@ -42,7 +41,6 @@ impl<'a, P: Protocol> View<'a, P> {
             words: &state.0,
             layout: model.layout,
             tables: &model.tables,
-            names: &model.names,
             spawned: &model.spawned,
             ops: &model.ops,
             splits: &model.splits,
@@ -59,11 +57,6 @@ impl<'a, P: Protocol> View<'a, P> {
 
     fn local(&self, node: NodeId) -> &'a Local<P> {
         &self.tables.node(self.layout.local(self.words, node)).local
-    }
-
-    /// Returns the names of the nodes, indexed by id.
-    pub fn names(&self) -> &'a [String] {
-        self.names
     }
 
     /// Returns the ids of all nodes, in ascending order.
@@ -86,19 +79,9 @@ impl<'a, P: Protocol> View<'a, P> {
         &self.local(node).disk
     }
 
-    /// Returns `true` if all of a node's writes are durable.
-    pub fn is_durable(&self, node: NodeId) -> bool {
-        self.local(node).unsynced.is_empty()
-    }
-
     /// Returns `true` if a node has crashed and not recovered.
     pub fn has_crashed(&self, node: NodeId) -> bool {
         self.local(node).phase == Phase::Down
-    }
-
-    /// Returns the names of a node's armed timers, sorted, without those of background activity.
-    pub fn timers(&self, node: NodeId) -> impl Iterator<Item = &'a P::Timer> + use<'a, P> {
-        self.local(node).foreground_timers().map(|(_, timer)| &timer.name)
     }
 
     /// Returns the in-flight messages as `(from, to, message)`, in sending order on FIFO links. Messages to a

@@ -382,7 +382,6 @@ fn save(
         for from in (0..count).step_by(CHUNK) {
             let written = bytes(from..count.min(from + CHUNK)).and_then(|it| sink.write_all(&it));
             if written.is_err() || !check_signals(&mut interrupted) {
-                sink.abandon();
                 return written;
             }
         }

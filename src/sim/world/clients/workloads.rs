@@ -80,13 +80,6 @@ impl<P: Protocol> World<P> {
         &self.core.loads
     }
 
-    /// Returns the call by which `client` would execute a request of a workload, if it accepts the request.
-    pub fn compose(&self, client: NodeId, mut request: Request) -> Option<P::Call> {
-        let node = &self.nodes[client.index()];
-        set_lock_owner(&mut request, node.name());
-        node.state().unwrap_or(node.spawned()).compose(&request)
-    }
-
     /// Draws the next request of `generator`, and returns its call if `client` accepts it.
     pub fn compose_next(&self, client: NodeId, generator: &mut Generator) -> Option<P::Call> {
         next_call(&self.nodes[client.index()], generator)
