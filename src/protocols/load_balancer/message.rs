@@ -219,6 +219,7 @@ pub enum Call {
     /// Makes a client send a request.
     Request {
         /// The key, for hashing and for caches.
+        #[serde(default, with = "distlab_sim::interned")]
         key: Option<Arc<str>>,
         /// The request's own cost and priority, if it has any.
         demand: Option<Arc<Demand>>,

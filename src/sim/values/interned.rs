@@ -1,5 +1,6 @@
 //! A serde adapter that lets equal values share their memory. In a run, the tiers of a system share each request.
 use std::cell::RefCell;
+use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Deserializer};
@@ -23,13 +24,24 @@ pub struct Read<T>(pub T);
 
 impl<'de> Deserialize<'de> for Read<Value> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = Value::deserialize(deserializer)?;
-        Ok(Self(KNOWN.with_borrow_mut(|known| {
-            let Some(known) = known.as_mut().filter(|_| value != Value::Null) else { return value };
-            known.get(&value).cloned().unwrap_or_else(|| {
-                known.insert(value.clone());
-                value
-            })
-        })))
+        Value::deserialize(deserializer).map(|value| Self(intern(value)))
     }
+}
+
+impl<'de> Deserialize<'de> for Read<Option<Arc<str>>> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let value = intern(Option::<Arc<str>>::deserialize(deserializer)?.into());
+        Ok(Self(if let Value::Text(text) = value { Some(text) } else { None }))
+    }
+}
+
+/// Returns the first equal value of the present load.
+fn intern(value: Value) -> Value {
+    KNOWN.with_borrow_mut(|known| {
+        let Some(known) = known.as_mut().filter(|_| value != Value::Null) else { return value };
+        known.get(&value).cloned().unwrap_or_else(|| {
+            known.insert(value.clone());
+            value
+        })
+    })
 }
