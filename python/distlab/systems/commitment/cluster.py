@@ -221,7 +221,7 @@ class AtomicCommit(Cluster):
         super().__init__({**coordinator, **others}, **options)
 
     def _fit_tolerance(self) -> None:
-        if self._client_config["retry"] is None:
+        if type(self) is not AtomicCommit and self._client_config["retry"] is None:  # the base class has no clients
             self.tolerance = without_retries(self.tolerance)
 
     def _start_fault_workload(self, start: float, until: float) -> None:
