@@ -25,7 +25,7 @@ FAULTS = [
 CALLS = [
     "fork()", "save()", "step()", "explore()", "fingerprint", "fingerprint_of(['n0'])", "watch()", "live()", "run()",
     "again()", "replay([])", "snapshot()", "pending()", "messages", "deliver()", "settle()", "edit('n0')", "tick('n0')",
-    "inject('n0', 'n1', 1)", "campaign('n0')", "beat('n0')", "set_state('n0', term=9)", "durable_index('n0')",
+    "inject('n0', 'n1', 1)", "campaign('n0')", "send_heartbeats('n0')", "set_state('n0', term=9)", "durable_index('n0')",
     "set_timing('n0', heartbeat='1ms')", "client('ann').session().register()", "__setattr__('manual', True)",
     *(f"nemesis({it!r}, until='1h')" for it in ("torn_crash", "omit", "corrupt", "disk_slow", "clock_drift")),
 ]  # fmt: skip

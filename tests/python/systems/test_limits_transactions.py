@@ -25,7 +25,7 @@ TOO_LARGE = [
     ("nodes", lambda: dl.Generals(100_000, rounds=0)),
     ("rounds", lambda: dl.Generals(10_000, rounds=9_000)),
     ("rounds", lambda: dl.Generals(100, traitors=30).every_lie()),
-    ("clients", lambda: dl.Rpc(nodes=MILLION)),
+    ("nodes", lambda: dl.Rpc(nodes=MILLION)),
     ("clients", lambda: dl.Rpc("counter").workload("Counter.Read", clients=MILLION)),
     ("count", lambda: dl.Retry("1s").waits(10**12)),
     ("nodes", lambda: dl.MutualExclusion(100_000)),

@@ -46,7 +46,7 @@ def test_columns_survive_encoding(tmp_path, cluster):
         7: "None",
     }
     order = dl.causality(trace)
-    assert np.array_equal(np.asarray(got["stamp"])[order.place > 0], order.lamport[order.place > 0])
+    assert np.array_equal(np.asarray(got["stamp"])[order.position > 0], order.lamport[order.position > 0])
 
 
 @needs_node
@@ -65,7 +65,7 @@ def test_fractional_nanoseconds_survive_encoding(tmp_path):
 def test_cones_are_those_of_the_core(tmp_path, make, seed):
     trace = make(seed).trace
     order = dl.causality(trace)
-    events = np.random.default_rng(seed).choice(np.flatnonzero(order.place), 25).tolist()
+    events = np.random.default_rng(seed).choice(np.flatnonzero(order.position), 25).tolist()
     script = "const d = await m.decode(v.payload); return v.events.map((it) => m.cone(d, it));"
     roles = in_node(tmp_path, script, payload=dl.spacetime(trace).payload, events=events)
     for event, role in zip(events, np.asarray(roles), strict=True):
@@ -234,7 +234,7 @@ def test_cuts_and_chains_are_those_of_the_core():
     cluster = raft()
     order = dl.causality(cluster.trace)
     early = cluster.trace.columns["time"] <= 0.25
-    skewed = {"n1": int(order.place[(order.node == 1) & early].max()), "n2": 5, "n0": 5}
+    skewed = {"n1": int(order.position[(order.node == 1) & early].max()), "n2": 5, "n0": 5}
     payload = dl.spacetime(cluster, cut={"early": early, "skewed": skewed}, chain=True).payload
     clean, bent = payload["cuts"]
     assert (clean["consistent"], clean["violations"], bent["consistent"]) == (True, [], False)
@@ -243,8 +243,8 @@ def test_cuts_and_chains_are_those_of_the_core():
     for node in range(3):
         assert cluster.trace.columns["time"][clean["inside"][node]] <= 0.25
         assert cluster.trace.columns["time"][clean["outside"][node]] > 0.25
-        assert order.place[bent["inside"][node]] == skewed[f"n{node}"]
-    same = dl.spacetime(cluster, cut=set(np.flatnonzero(early & (order.place > 0)).tolist())).payload["cuts"][0]
+        assert order.position[bent["inside"][node]] == skewed[f"n{node}"]
+    same = dl.spacetime(cluster, cut=set(np.flatnonzero(early & (order.position > 0)).tolist())).payload["cuts"][0]
     assert (same["inside"], same["outside"]) == (clean["inside"], clean["outside"])
 
 

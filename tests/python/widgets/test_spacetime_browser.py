@@ -243,7 +243,7 @@ def test_the_axis_can_show_lamport_timestamps(opened, trace):
     driven.page.get_by_text("Lamport order").click()
     driven.settle()
     order = dl.causality(trace)
-    rows = np.flatnonzero(order.place)[:50].tolist()
+    rows = np.flatnonzero(order.position)[:50].tolist()
     assert driven.ask("v[0].map((it) => d.x[it])", rows) == order.lamport[rows].tolist()
     assert driven.ink() > 5_000
     assert driven.errors == []
@@ -353,7 +353,7 @@ def test_data_and_selection_are_synchronized_with_the_model(browser, trace):
         }""",
         [first],
     )
-    event = int(np.flatnonzero(dl.causality(trace).place)[30])
+    event = int(np.flatnonzero(dl.causality(trace).position)[30])
     driven.page.evaluate("([row]) => model.change('selected', row)", [event])
     assert driven.ask("d.chosen") == event
     driven.page.locator("canvas").focus()

@@ -348,7 +348,7 @@ def test_forks_and_saves_continue_the_record():
 def test_an_old_save_says_what_it_lacks():
     raft = dl.load(ROOT / "tests/released/3a7d38f/files/saves/raft.distlab")
     saved_at, sent = raft.now, raft.metrics["sent"]
-    lack = f"the load before {saved_at:g} s is missing"
+    lack = f"the load before {saved_at:g} s was not recorded"
     assert lack in repr(raft.node_load())
     load = dl.load(raft.run_for("1s").save()).node_load(clients=True)
     assert load.edges[0] == saved_at and lack in load.notes[0]

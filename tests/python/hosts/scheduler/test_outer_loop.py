@@ -8,6 +8,7 @@ import warnings
 import pytest
 
 import distlab as dl
+from distlab.errors._warn import _BLOCK
 from support.scripts import run_script
 
 VARIABLE = contextvars.ContextVar("variable", default="unset")
@@ -23,7 +24,7 @@ def surroundings():
         asyncio.get_event_loop_policy(),
         sys.get_asyncgen_hooks(),
         sys.get_coroutine_origin_tracking_depth(),
-        dict(contextvars.copy_context()),
+        {variable: value for variable, value in contextvars.copy_context().items() if variable is not _BLOCK},
     )
 
 
@@ -100,6 +101,7 @@ def test_a_host_does_not_use_the_policy_of_the_outside():
 CELL = """
 import asyncio, logging, sys, time
 import distlab as dl
+from distlab.errors._warn import _BLOCK
 
 logging.basicConfig(stream=sys.stdout, format="%(message)s")
 
@@ -149,6 +151,7 @@ def test_hosts_run_under_a_reentrant_outer_loop(tmp_path, early):
     script = f"""
         import asyncio, nest_asyncio2
         import distlab as dl
+from distlab.errors._warn import _BLOCK
 
         async def work():
             tasks = [asyncio.create_task(asyncio.sleep(1, number)) for number in range(20)]

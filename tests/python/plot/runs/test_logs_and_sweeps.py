@@ -126,7 +126,7 @@ BAD = {
     "values: expected an array": (TypeError, lambda: dl.plot.heatmap([1], [1], [["a"]])),
     "low: expected a number below high": (ValueError, lambda: dl.plot.heatmap([1], [1], [[1]], low=3)),
     "high: expected a number": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], high="a")),
-    "words: expected a callable": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], formatter="%")),
+    "formatter: expected a callable": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], formatter="%")),
     "xlabel: expected text": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], xlabel=1)),
     "groups: expected a mapping": (TypeError, lambda: dl.plot.latency_steps([1, 2])),
     "groups: expected at least one": (ValueError, lambda: dl.plot.latency_steps({})),

@@ -109,7 +109,7 @@ def standing(given: Any) -> Any:
 def split_brain(given: Any) -> Any:
     mutant = None if given["fencing"] else "no_fencing"
     cluster = dl.PrimaryBackup(
-        given["servers"], machine="counter", network=DELAY, timeout=ms(given["timeout"]), mutant=mutant
+        given["servers"], machine="counter", network=DELAY, timeout=ms(given["retry"]), mutant=mutant
     )
     a, b = cluster.client("a"), cluster.client("b")
     cluster.cut("cfg", "b", oneway=True)
