@@ -157,8 +157,6 @@ def _create_durably(folder: Path) -> None:
                 os.close(descriptor)
 
 
-
-
 def _differences(stored: Manifest, identity: Mapping[str, Any], options: Mapping[str, Any]) -> Iterator[str]:
     """Yield the properties and options in which a cluster differs from the one that has written a folder."""
     for name, own in identity.items():

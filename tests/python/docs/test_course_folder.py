@@ -130,5 +130,9 @@ def test_the_checksums_are_those_of_the_released_notebooks(release, tmp_path):
     generator = tmp_path / "python/distlab/notebooks/_manual.py"
     copied = ((path.name, path.read_bytes()) for path in tmp_path.glob("**/notebooks/*.ipynb"))
     written = runpy.run_path(str(generator))["notebooks"]() if generator.exists() else copied
-    listed = next(path for path in notebook_checksum_files() if path.stem == release).read_text(encoding="utf-8").splitlines()
+    listed = (
+        next(path for path in notebook_checksum_files() if path.stem == release)
+        .read_text(encoding="utf-8")
+        .splitlines()
+    )
     assert {copying._checksum(name, content) for name, content in written} == set(listed)

@@ -67,8 +67,6 @@ def test_the_index_lists_every_page():
     assert [page for page in pages if f"]({page}) |" not in index] == ["README.md"]
 
 
-
-
 def test_only_the_installation_page_names_distlab_to_pip():
     """No package index has distlab, so ``pip install "distlab[plot]"`` needs the explanation that is given there."""
     naming = [it.name for it in PAGES if re.search(r"pip install ['\"]?distlab", it.read_text(encoding="utf-8"))]

@@ -105,7 +105,6 @@ class Failure(Savable):
     def _parts(self) -> dict[str, Any]:
         return {name: part for name, part in super()._parts().items() if name != "_versions"}
 
-
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
 

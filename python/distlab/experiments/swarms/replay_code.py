@@ -32,8 +32,6 @@ def replay_of(outcome: Outcome) -> str:
     return incomplete[0]
 
 
-
-
 def _candidates(outcome: Outcome) -> Iterator[str]:
     record = outcome.unchecked or outcome.cluster._run_record()
     if is_hosts := outcome.cluster._traits.forks_by_replay:

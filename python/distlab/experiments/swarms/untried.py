@@ -144,7 +144,6 @@ class Untried(Savable):
     packages: list[str] | None = None
     runs: list[str] | None = None
 
-
     def _sections(self) -> dict[str, Sequence[object] | None]:
         of_hosts: dict[str, Sequence[object] | None] = {
             "longest outages, beyond which no timeout was tested": self.outages,

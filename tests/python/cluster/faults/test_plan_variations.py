@@ -22,8 +22,6 @@ def test_copies_files_and_code_keep_variations(tmp_path, schedule, variations):
     assert all(name in repr(plan) and name in plan._repr_html_() for name in plan.variations)
 
 
-
-
 def test_a_tolerance_keeps_its_variations():
     for tolerance in dl.Tolerance(variations=False), dl.Tolerance(variations=["loop_lag"]):
         assert dl.Tolerance() != tolerance == replace(tolerance) == pickle.loads(pickle.dumps(tolerance))
