@@ -90,6 +90,7 @@ LIMITS = [
 @pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore:Pending requests|Lower bound:distlab.AssumptionWarning")
 @pytest.mark.parametrize(("name", "megabytes"), LIMITS)
+@pytest.mark.filterwarnings("ignore:no steady state")  # these runs grow without end
 def test_a_stopped_run_is_saved_and_summarized_after_every_reader_has_worked_or_refused(name, megabytes, tmp_path):
     found = json.loads(program("-m", "support.stopped_run", name, megabytes, tmp_path / "run"))
     assert {key: ending for key, ending in found["endings"].items() if ending not in ("works", "refused")} == {}
