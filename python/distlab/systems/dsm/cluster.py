@@ -258,8 +258,9 @@ class Dsm(Cluster):
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        # The requests of a workload compute nothing. Without one, the fault is for a program, which may start later.
-        return uses._replace(times_its_work=bool(self._runs) or not self._world.workloads())
+        # Requests compute nothing. Without any, the fault is for a program, which may start later.
+        gets_requests = self._world.workloads() or self._part_name
+        return uses._replace(times_its_work=bool(self._runs) or not gets_requests)
 
     def _initial_content(self, initial: Mapping[str, int] | None) -> Content:
         self._initial = dict.fromkeys(self._places, 0)
