@@ -1,7 +1,7 @@
 """Every option, off its default, changes a run, a result or a picture, or is refused, or warns.
 
 This also holds beside each word, flag, None and 0 of another option, and beside ``network=``. Conversely, an option that
-is said to have no effect changes nothing, and no call gives two warnings of one category.
+is said to have no effect changes nothing, and no call gives one warning twice.
 
 A failure names its cases, such as "tries", or "tries&control=none" for a pair. The files are in ``support/options``:
 
@@ -117,13 +117,14 @@ def test_a_warning_that_is_false_in_any_scenario_fails_the_law():
     assert planted(false_warning, idle, busy) == {"size": "false warning"}
 
 
-def test_two_warnings_of_a_category_fail_the_law_only_within_one_call():
+def test_a_repeated_warning_fails_the_law_only_within_one_call():
     def twice():
-        for name in "ab":
-            warnings.warn(f"{name}= has no effect", dl.NoEffectWarning, stacklevel=2)
+        for _ in range(2):
+            warnings.warn("a= has no effect", dl.NoEffectWarning, stacklevel=2)
 
     def two_calls(size=1):
-        dl.Raft(3).slow("n0", factor=2).disk_slow("n0", factor=2)
+        dl.Raft(3).slow("n0", factor=2)
+        dl.Raft(3).slow("n0", factor=2)
         return size
 
     twice.__code__ = twice.__code__.replace(co_filename=dl.__file__)

@@ -15,7 +15,7 @@ SILENT = {
         Job.modelled:reduce_output&map_output=0""",
     "asks for what happens anyway": """Dsm:start&protocol=swap Dsm.workload:arrivals=fixed Network:count_kinds
         Network:fifo&latency=0 plot.latency_series:draw=points RequestTrace.from_columns:logged_at&cost=None""",
-    "changes only time, memory or a file": "causality:memory_bytes hashing.compare:repeats sweep:keep,adopt",
+    "changes only time, memory or a file": "causality:memory_bytes hashing.compare:repeats sweep:keep",
     "is a seed or a shuffle beside an argument that leaves it nothing to vary": """memory.Mmu:seed&S=0
         memory.generators.mixed_loop:seed&random_fraction=0 memory.generators.zipf:permute&alpha=0""",
     "is kept as given, for a later workload": "RequestTrace:keys RequestTrace:clients",
@@ -46,7 +46,6 @@ SILENT = {
     "needs several chunks or volumes that wait for a copy": """MapReduce:clones
         chain_throughput:placement=random_sequential unavailability_times:placement=random_sequential""",
     "needs a change of members, whose hints have no limit": "Dynamo:hint_*&hint_limit=0",
-    "needs one node that stops serving, as in test_rules_of_failures.py": "endure:rules*",
     "needs times that are rounded more coarsely": "RequestTrace:spread&unit=?s",
 }
 """The cases that change nothing and give no warning, by reason. Each is "subject:case", and may contain a star."""

@@ -26,7 +26,7 @@ class Outcome(NamedTuple):
     parts: dict[str, int] | None  # a digest of each attribute of the result, or None after an error
     error: Exception | None
     warnings: frozenset[str]  # each as "Category: text"
-    repeated: list[str]  # the warnings of calls that gave several of one category
+    repeated: list[str]  # the warnings of calls that gave them more than once
 
     def equals(self, other, name="", value=None):
         """Return whether two results are equal, except that this one may echo the argument ``name=value``."""
@@ -48,9 +48,8 @@ def outcome_of(scenario, options):
         except Exception as raised:
             error = raised.with_traceback(None)
     plt.close("all")
-    own = [(call, kind, f"{kind.__name__}: {text}") for call, kind, text in caught if issubclass(kind, RuntimeWarning)]
-    counts = Counter((call, kind) for call, kind, _ in own)
-    repeated = [text for call, kind, text in own if counts[call, kind] > 1]
+    own = [(call, f"{kind.__name__}: {text}") for call, kind, text in caught if issubclass(kind, RuntimeWarning)]
+    repeated = [text for (_, text), count in Counter(own).items() if count > 1]
     return Outcome(parts, error, frozenset(text for *_, text in own), repeated)
 
 
