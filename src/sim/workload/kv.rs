@@ -40,7 +40,7 @@ impl Workload {
     }
 }
 
-/// What a generator knows of its keys.
+/// The state of the keys that a generator has drawn.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct KvState {
     #[serde(default)]
