@@ -700,6 +700,7 @@ impl Machine {
             self.tables.at(entry_id).flags = flags;
             return Ok(());
         }
+        self.leave_shared_page(entry.page, entry_id);
         let id = self.pages.add(Backing::Zero, self.geometry.shift(level));
         let frame = self.frame_for(id, &mut done.device_ns, observer)?;
         self.counters.copies += 1;

@@ -6,6 +6,7 @@ use super::entry::{NONE, flag};
 use super::error::Error;
 use super::machine::Machine;
 use super::pages::{Backing, PageId};
+use super::table::EntryId;
 use super::tlb::Tlb;
 use super::ways::Ways;
 use crate::paging::{Chooser, Choosers, Failure, Reference};
@@ -88,6 +89,18 @@ impl Machine {
         self.update_policies(&mut Choosers::flush)?;
         let cleaned = self.frames.custom().map(|custom| std::mem::take(&mut custom.cleaned));
         cleaned.into_iter().flatten().try_for_each(|id| self.clean(id, device_ns))
+    }
+
+    /// Tells a custom policy of the frames that an entry is about to stop mapping a page, if others share that page.
+    pub(super) fn leave_shared_page(&mut self, id: PageId, leaving: EntryId) {
+        let Some(custom) = self.frames.custom() else { return };
+        let mapping = |entry_id| {
+            let (process, first) = self.tables.owner(entry_id);
+            (process, first / u64::from(self.pages.get(id).frames()))
+        };
+        if let Some(remaining) = self.pages.entry_ids(id).into_iter().find(|entry_id| *entry_id != leaving) {
+            custom.pass_on(id, mapping(leaving), mapping(remaining));
+        }
     }
 
     /// Updates all custom policies, and returns an error if one of them has failed.

@@ -404,6 +404,7 @@ impl Machine {
         let entry = self.tables.get(entry_id);
         let (_, first) = self.tables.owner(entry_id);
         self.invalidate(Leaf { entry_id, level: self.tables.level(entry_id) as u32 }, first);
+        self.leave_shared_page(entry.page, entry_id);
         if !self.pages.detach(entry.page, entry_id) {
             let page = *self.pages.get(entry.page);
             if page.resident() {

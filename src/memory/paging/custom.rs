@@ -44,6 +44,9 @@ pub trait Chooser: Debug + Send + Sync {
     /// Records that a slot became vacant although its page was not chosen as a victim.
     fn removed(&mut self, slot: u32) -> Result<(), Failure>;
 
+    /// Records that a mapping of the shared page in a slot ends. Each mapping is a process and a page number.
+    fn passed_on(&mut self, slot: u32, leaving: (u32, u64), remaining: (u32, u64));
+
     /// Vacates an occupied slot for `incoming`, and returns it. If `cleaned` is given, the chooser may add
     /// the slots whose pages are to be written back now.
     fn victim(
@@ -200,6 +203,15 @@ impl<I: Index> Custom<I> {
             }
         }
         self.choosers.flush();
+    }
+
+    /// Tells the chooser that a mapping of a shared page ends, if the page is resident.
+    pub(crate) fn pass_on(&mut self, page: I::Page, leaving: (u32, u64), remaining: (u32, u64)) {
+        let Some(slot) = self.slots.find(page) else { return };
+        self.choosers.flush();
+        if let Some(chooser) = self.choosers.sets.first_mut() {
+            chooser.passed_on(slot, leaving, remaining);
+        }
     }
 
     /// Returns the slot of the victim. After a failure it is that of any resident page, so that the current

@@ -460,3 +460,24 @@ def test_a_misspelled_method_is_refused_unless_the_policy_calls_it():
 def test_a_function_that_chooses_a_victim_is_told_to_be_a_class():
     with pytest.raises(dl.ParameterTypeError, match="Pass a class with a method victim"):
         dl.memory.paging.simulate("1 2 3 4", 2, lambda frames: min(frames, key=lambda page: page.used_at))
+
+
+@pytest.mark.parametrize("leaves", ["by writing", "by unmapping"])
+def test_a_shared_page_passes_to_the_process_that_still_maps_it(leaves):
+    seen = []
+
+    class Spy(Lru):
+        def victim(self, frames):
+            seen.append({(page.process, page.number) for page in frames})
+            return super().victim(frames)
+
+    mmu = Mmu(frames=3, policy=Spy, demand=None)
+    heap = mmu.mmap("1MiB")
+    mmu.translate(heap, "write")
+    child, first = mmu.fork(), heap >> 12
+    if leaves == "by unmapping":
+        mmu.unmap(heap, "4KiB")
+    own = range(first, first + 3) if leaves == "by writing" else range(first + 1, first + 4)
+    for number in own:
+        mmu.translate(number << 12, "write")
+    assert seen == [{(child, first), (0, own[0]), (0, own[1])}]

@@ -15,6 +15,8 @@ use pyo3::types::{PyIterator, PyList};
 pub struct Page {
     number: AtomicU64,
     process: AtomicU32,
+    /// It stays when a shared page passes to another process, since a policy's dictionaries may hold the page.
+    hash: AtomicU64,
     /// The slot into which the page was loaded last.
     pub(super) slot: AtomicU32,
     pub(super) referenced: AtomicBool,
@@ -27,13 +29,23 @@ pub struct Page {
 impl Page {
     /// Makes this the object of a page that was never loaded.
     pub(super) fn reset(&self, name: PageName) {
-        self.number.store(name.number, Relaxed);
-        self.process.store(name.process, Relaxed);
+        self.set_mapping((name.process, name.number));
+        self.hash.store(name.number ^ u64::from(name.process).wrapping_mul(0x9e37_79b9), Relaxed);
         self.referenced.store(false, Relaxed);
         self.dirty.store(false, Relaxed);
         self.loaded_at.store(0, Relaxed);
         self.used_at.store(0, Relaxed);
         self.uses.store(0, Relaxed);
+    }
+
+    /// Returns the process and the page number.
+    pub(super) fn mapping(&self) -> (u32, u64) {
+        (self.process(), self.number())
+    }
+
+    pub(super) fn set_mapping(&self, (process, number): (u32, u64)) {
+        self.process.store(process, Relaxed);
+        self.number.store(number, Relaxed);
     }
 }
 
@@ -45,7 +57,7 @@ impl Page {
         self.number.load(Relaxed)
     }
 
-    /// The process that the page belongs to. Of those that share a page, it is one that has loaded it.
+    /// The process that the page belongs to. Of those that share a page, it is one that still maps it.
     #[getter]
     fn process(&self) -> u32 {
         self.process.load(Relaxed)
@@ -96,12 +108,12 @@ impl Page {
 
     /// Returns a hash that does not depend on the address, so that a set has the same order in every run.
     fn __hash__(&self) -> u64 {
-        self.number() ^ u64::from(self.process()).wrapping_mul(0x9e37_79b9)
+        self.hash.load(Relaxed)
     }
 
     /// Orders pages by process and number, which breaks the ties in a heap.
     fn __lt__(&self, other: &Self) -> bool {
-        (self.process(), self.number()) < (other.process(), other.number())
+        self.mapping() < other.mapping()
     }
 
     fn __repr__(&self) -> String {
@@ -120,6 +132,7 @@ impl Page {
         Self {
             number: self.number().into(),
             process: self.process().into(),
+            hash: self.__hash__().into(),
             slot: self.slot.load(Relaxed).into(),
             referenced: self.referenced().into(),
             dirty: self.dirty().into(),

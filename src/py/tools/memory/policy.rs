@@ -64,12 +64,12 @@ impl Absent {
     /// Removes and returns the object for a page, or else makes one.
     fn take(&mut self, py: Python<'_>, name: PageName) -> PyResult<Held> {
         let is_it = |held: &mut Held| held.id == name.id;
-        if let Some(held) = self.incoming.take_if(is_it).or_else(|| self.latest.take_if(is_it)) {
-            return Ok(held);
+        let mut known = self.incoming.take_if(is_it).or_else(|| self.latest.take_if(is_it));
+        if known.is_none() && !self.remembered.is_empty() {
+            known = self.remembered.remove(&name.id);
         }
-        if !self.remembered.is_empty()
-            && let Some(held) = self.remembered.remove(&name.id)
-        {
+        if let Some(held) = known {
+            held.page.get().set_mapping((name.process, name.number)); // another process may load a shared page
             return Ok(held);
         }
         let latest = self.latest.take();
@@ -271,6 +271,13 @@ impl Chooser for PythonChooser {
 
     fn removed(&mut self, slot: u32) -> Result<(), Failure> {
         Ok(Python::attach(|py| self.remove(py, slot))?)
+    }
+
+    fn passed_on(&mut self, slot: u32, leaving: (u32, u64), remaining: (u32, u64)) {
+        let page = self.held(slot).page.get();
+        if page.mapping() == leaving {
+            page.set_mapping(remaining);
+        }
     }
 
     fn victim(
