@@ -36,11 +36,12 @@ def check_subclass(cls: type, base: type, faults: type) -> None:
 
 
 def _refuse_options_as_attributes(cls: type) -> None:
-    """Refuse a class attribute with the name of an option, unless the user's own constructor may read it."""
+    """Refuse an attribute or a new method with the name of an option, unless the user's own constructor may read it."""
     if not is_own(constructor := next(base for base in cls.__mro__ if "__init__" in vars(base))):
         return
     for name in inspect.signature(constructor).parameters:
         value = vars(cls).get(name)
-        if value is not None and not callable(value) and not inspect.isdatadescriptor(value):
-            problem = f"a class attribute sets no option. Pass {name}= to the constructor"
+        is_override = (callable(value) or inspect.isdatadescriptor(value)) and hasattr(constructor, name)
+        if value is not None and not is_override:
+            problem = f"a method or class attribute sets no option. Pass {name}= to the constructor"
             raise ParameterTypeError(f"{cls.__name__}.{name}", value, "an argument of the constructor", problem)

@@ -49,6 +49,12 @@ def test_an_option_as_a_class_attribute_is_refused_unless_a_constructor_reads_it
     assert not subclass(dl.Raft, election_timeout=("5s", "6s"), __init__=construct)().run_for("4s").has_leader()
 
 
+@pytest.mark.parametrize("member", [method, property(method), staticmethod(method)], ids=lambda it: type(it).__name__)
+def test_a_method_cannot_stand_for_an_option(member):
+    with pytest.raises(dl.ParameterTypeError, match="Pass election_timeout= to the constructor"):
+        subclass(dl.Raft, election_timeout=member)
+
+
 def test_a_system_is_no_node():
     with pytest.raises(dl.ParameterTypeError, match="a cluster is no node"):
         subclass(dl.Raft, dl.Node)
