@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -11,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar, cast
 
 from .. import units
-from .._support._process import ProcessLock
+from .._usercode.seeding import seeded
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
 from .functions import TaskFunctions, for_task, fresh_function, is_task_object
@@ -42,8 +41,6 @@ PAIRS = "a function that yields pairs (key, value)"
 PAIRS_OR_VALUE = f"{PAIRS}, or returns the value of its key"
 
 _current = threading.local()
-_random_lock = ProcessLock()
-"""Protects the global random generator, which all threads share."""
 
 
 def count(name: str, by: int = 1) -> None:
@@ -156,22 +153,10 @@ def _running(seed: AttemptSeed | None, path: str | None = None) -> Iterator[_Tas
     before, task = getattr(_current, "task", None), _Task(Counter(), path)
     _current.task = task
     try:
-        with nullcontext() if seed is None else _seeded(seed):
+        with nullcontext() if seed is None else seeded(repr(tuple(seed))):
             yield task
     finally:
         _current.task = before
-
-
-@contextmanager
-def _seeded(seed: AttemptSeed) -> Iterator[None]:
-    """Seed the global random generator for an attempt, and keep other tasks from using it meanwhile."""
-    with _random_lock:
-        state = random.getstate()
-        random.seed(repr(tuple(seed)))
-        try:
-            yield
-        finally:
-            random.setstate(state)
 
 
 @contextmanager

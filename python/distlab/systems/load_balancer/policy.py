@@ -18,6 +18,7 @@ from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...mapreduce.functions import has_state
 from ...units import Duration
 from ._code import attributes_of, function_named, has_only_attributes, register
+from ._outside import outside_of
 from .settings import listing
 
 __all__ = ["PolicyFunction", "RequestView", "ResponseView", "ServerView"]
@@ -78,7 +79,7 @@ class RequestView(Savable):
 
     @cached_property
     def rng(self) -> random.Random:
-        """A random number generator that depends only on the cluster's seed. Use it in place of ``random``."""
+        """A random number generator that depends only on the cluster's seed. It is faster than ``random``."""
         return random.Random(self.seed)
 
     def wait(self, duration: Duration, *, queue: str | None = None) -> Any:
@@ -224,12 +225,16 @@ class PolicyMachine:
 
     def apply(self, command: list[Any]) -> int | list[Any] | None:
         """Call the policy. For a request, return the index of the server that it has picked, or its delay and queue."""
-        code = function_named(self.name, self.number)
+        instance = code = function_named(self.name, self.number)
+        outside = outside_of(self.name, self.number)
         if self.method:
-            code = object.__new__(code)
-            object.__setattr__(code, "__dict__", self.attributes)
+            instance = object.__new__(code)
+            object.__setattr__(instance, "__dict__", self.attributes)
         if command[0] == "response":
-            _tell(code, *command[1:])
+            response = _response_of(*command[1:])
+            hook = getattr(instance, "on_response" if response.error is None else "on_failure", None)
+            if hook is not None:
+                outside.call(self, code, command[2], hook, response)  # its time serves as the seed
             return None
         _, key, attempt, now_ns, seed, rows, cost_ns, priority, delays = command
         if not rows:  # no server has room, so the request waits in the backlog
@@ -240,8 +245,9 @@ class PolicyMachine:
             for name, outstanding, weight, latency, reported in rows
         }
         names = list(servers)
-        policy = getattr(code, self.method) if self.method else code
-        picked = policy(RequestView(key, attempt, units.seconds(now_ns), seed, cost, priority), servers)
+        policy = getattr(instance, self.method) if self.method else code
+        request = RequestView(key, attempt, units.seconds(now_ns), seed, cost, priority)
+        picked = outside.call(self, code, seed, policy, request, servers)
         if isinstance(picked, _Wait):
             self._check_wait(delays)
             return list(picked)
@@ -262,13 +268,11 @@ class PolicyMachine:
             raise ParameterError("policy(request, servers)", "request.wait(...)", "the name of a server", problem)
 
 
-def _tell(
-    policy: Any, server: str, now_ns: int, latency_ns: int, service_ns: int | None, queue: int | None, error: str | None
-) -> None:
-    """Call the method of a policy object for a response or a failure, if it has one."""
-    if (method := getattr(policy, "on_response" if error is None else "on_failure", None)) is not None:
-        service_time = None if service_ns is None else units.seconds(service_ns)
-        method(ResponseView(server, units.seconds(now_ns), units.seconds(latency_ns), service_time, queue, error))
+def _response_of(
+    server: str, now_ns: int, latency_ns: int, service_ns: int | None, queue: int | None, error: str | None
+) -> ResponseView:
+    service_time = None if service_ns is None else units.seconds(service_ns)
+    return ResponseView(server, units.seconds(now_ns), units.seconds(latency_ns), service_time, queue, error)
 
 
 def machine_of(policy: Any, scale: float, cancels: bool | str | None) -> PolicyMachine:

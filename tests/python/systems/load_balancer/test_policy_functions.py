@@ -1,12 +1,15 @@
 """Tests policies that are written in Python."""
 
+import itertools
 import pickle
+import random
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from functools import cache, partial
 
+import numpy as np
 import pytest
 
 import distlab as dl
@@ -175,3 +178,69 @@ def test_a_callable_that_cannot_be_a_policy_is_refused_at_once():
     locked.lock = threading.Lock()
     with pytest.raises(dl.SerializationError, match="^policy"):
         dl.LoadBalancer(policy=locked)
+
+
+def fingerprints_of_a_fork(policy):
+    pool = dl.LoadBalancer(3, policy=policy, seed=1)
+    pool.workload(rate=100, limit=200)
+    fork = pool.run(until="1s").fork()
+    return pool.run().fingerprint, fork.run().fingerprint
+
+
+def with_outside_state():
+    turn, count, picked, generator = itertools.count(), 0, [], random.Random(1)
+    served = dict.fromkeys(["s0", "s1", "s2"], 0)
+
+    def rebinding(request, servers):
+        nonlocal count
+        count += 1
+        return list(servers)[count % 3]
+
+    def counting(request, servers):
+        name = min(servers, key=served.get)
+        served[name] += 1
+        return name
+
+    return {
+        "turn": lambda request, servers: list(servers)[next(turn) % 3],
+        "count": rebinding,
+        "served": counting,
+        "picked": lambda request, servers: picked.append(1) or list(servers)[len(picked) % 3],
+        "generator": lambda request, servers: generator.choice(list(servers)),
+    }
+
+
+@pytest.mark.parametrize("variable", list(with_outside_state()))
+def test_state_outside_of_a_policy_serves_one_balancer_and_no_fork(variable):
+    pool = dl.LoadBalancer(3, policy=with_outside_state()[variable])
+    pool.workload(limit=30)
+    assert sum(pool.run().served().values()) == 30
+    with pytest.raises(dl.ParameterError, match="it keeps state in .* attributes of an object"):
+        fingerprints_of_a_fork(with_outside_state()[variable])
+
+
+def test_a_log_or_a_cache_is_no_state():
+    seen, index_of = [], cache(lambda seed: seed % 3)
+    pool, fork = fingerprints_of_a_fork(
+        lambda request, servers: seen.append(1) or list(servers)[index_of(request.seed)]
+    )
+    assert pool == fork and len(seen) > 200
+
+
+@pytest.mark.parametrize(
+    "policy",
+    [
+        lambda request, servers: random.choice(list(servers)),
+        partial(lambda choice, request, servers: choice(list(servers)), random.choice),
+        lambda request, servers: list(servers)[np.random.randint(3)],  # noqa: NPY002
+        partial(lambda draw, request, servers: list(servers)[draw(3)], np.random.randint),
+    ],
+    ids=["random", "choice", "numpy", "randint"],
+)
+def test_global_generators_follow_the_seed_of_the_pool_and_are_left_alone(policy):
+    state = random.getstate()
+    assert len({*fingerprints_of_a_fork(policy), *fingerprints_of_a_fork(policy)}) == 1
+    assert random.getstate() == state
+    pool = dl.LoadBalancer(3, policy=policy)
+    pool.workload(limit=300)
+    assert min(pool.run().served().values()) > 70
