@@ -102,5 +102,6 @@ pub use {
     recorders::steps::{Steps, TracedStep, Trigger},
     recorders::waits::{Wait, Waiter, Waits},
     values::bytes::BytesVisitor,
-    world::{Activity, BusyTime, Content, Costs, TimerKind, WorldPart, is_out_of_band, size_of_message},
+    values::measure::{serialized_size, size_of_message},
+    world::{Activity, BusyTime, Content, Costs, TimerKind, WorldPart, is_out_of_band},
 };

@@ -21,7 +21,7 @@ use distlab_sim::joining::{CallResult, Envelope, Envelopes, Milestone};
 use distlab_sim::{
     Broken, Cx, Effect, Fingerprint, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part,
     Protocol, Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage, TimeEstimate,
-    Value, View, Whole, lie,
+    Value, View, Whole, lie, serialized_size,
 };
 use pyo3::prelude::*;
 use serde::Serializer;
@@ -671,7 +671,10 @@ impl Protocol for Actor {
         match msg {
             Msg::Builtin(msg) => AnyNode::weight(msg),
             Msg::Python(msg) => PyNode::weight(msg),
-            Msg::Snapshot(msg) => Snapshot::<Self>::weight(msg),
+            // With a weight, the states of Python nodes are hashed without the names of their classes.
+            Msg::Snapshot(control) => {
+                Snapshot::<Self>::weight(control).or_else(|| Some(serialized_size::<Self>(msg)))
+            }
             Msg::Envelope(_) => None,
             Msg::Exchange(exchange) => exchange.weight(),
             Msg::Packet(packet) => Some(packet.size()),

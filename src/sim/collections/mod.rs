@@ -5,4 +5,5 @@ pub(crate) mod hashed;
 pub(crate) mod headroom;
 pub(crate) mod log;
 pub(crate) mod pair_set;
+pub(crate) mod slab;
 pub mod sorted;

@@ -17,8 +17,34 @@ pub(crate) struct Slowdown {
 
 impl Slowdown {
     /// Returns the duration of a job that takes `work` at full speed.
+    #[inline]
     pub(crate) fn duration(self, work: Time) -> Time {
-        ((work as f64 * self.factor) as Time).saturating_add(self.extra)
+        let stretched = if self.factor == 1.0 { work } else { (work as f64 * self.factor) as Time };
+        stretched.saturating_add(self.extra)
+    }
+
+    /// Changes the speed of all remaining work to this one, including the rest of the job in service. Returns the
+    /// new ends.
+    pub(crate) fn replace<'a>(
+        self,
+        old: Self,
+        jobs: impl Iterator<Item = &'a mut Job>,
+        now: Time,
+    ) -> NewTimes {
+        let mut unfinished = jobs.skip_while(|job| job.end <= now);
+        let Some(first) = unfinished.next().filter(|_| old != self) else { return NewTimes::new() };
+        let (before, after) = (old.duration(first.work), self.duration(first.work));
+        let rest = before.min(first.end - now);
+        let scaled = (u128::from(rest) * u128::from(after)).checked_div(before.into());
+        // At least a nanosecond, so that an input which arrives at this instant cannot overtake the queue.
+        first.end = (first.end - rest).saturating_add(scaled.map_or(after, |it| it as Time)).max(now + 1);
+        let (mut ends, mut end) = (NewTimes::from([(first.number, first.end)]), first.end);
+        for job in unfinished {
+            end = end.saturating_add(self.duration(job.work));
+            job.end = end;
+            ends.insert(job.number, end);
+        }
+        ends
     }
 }
 
@@ -32,7 +58,7 @@ pub(crate) struct Job {
     pub(crate) end: Time,
 }
 
-/// The unfinished jobs, oldest first.
+/// The unfinished jobs of a disk, oldest first.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Backlog {
     jobs: VecDeque<Job>,
@@ -41,7 +67,7 @@ pub(crate) struct Backlog {
 impl Backlog {
     #[inline]
     pub(crate) fn push(&mut self, now: Time, job: Job) {
-        self.forget_finished(now);
+        while self.jobs.pop_front_if(|oldest| oldest.end <= now).is_some() {}
         self.jobs.push_back(job);
     }
 
@@ -49,27 +75,8 @@ impl Backlog {
         self.jobs.clear();
     }
 
-    /// Changes the speed of all remaining work, including the rest of the job in service. Returns the new ends.
+    /// Changes the speed of all remaining work. Returns the new ends.
     pub(crate) fn change_speed(&mut self, now: Time, old: Slowdown, new: Slowdown) -> NewTimes {
-        self.forget_finished(now);
-        let Some(first) = self.jobs.front().filter(|_| old != new) else { return NewTimes::new() };
-        let (before, after) = (old.duration(first.work), new.duration(first.work));
-        let rest = before.min(first.end - now);
-        let scaled = (u128::from(rest) * u128::from(after)).checked_div(before.into());
-        // At least a nanosecond, so that an input which arrives at this instant cannot overtake the queue.
-        let mut end = (first.end - rest).saturating_add(scaled.map_or(after, |it| it as Time)).max(now + 1);
-        self.jobs[0].end = end;
-        for job in self.jobs.iter_mut().skip(1) {
-            end = end.saturating_add(new.duration(job.work));
-            job.end = end;
-        }
-        self.jobs.iter().map(|job| (job.number, job.end)).collect()
-    }
-
-    #[inline]
-    fn forget_finished(&mut self, now: Time) {
-        while self.jobs.front().is_some_and(|job| job.end <= now) {
-            self.jobs.pop_front();
-        }
+        new.replace(old, self.jobs.iter_mut(), now)
     }
 }

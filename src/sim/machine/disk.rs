@@ -208,40 +208,8 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Returns `true` if each write is durable at once, whatever a handler does.
-    pub(crate) fn is_calm(&self, model: &DiskModel) -> bool {
-        let Self {
-            variations,
-            full,
-            // The methods below test these, and the model's `sync`.
-            written: _,
-            acknowledged: _,
-            synced: _,
-            outbox: _,
-            undo: _,
-            lies: _,
-            extra: _,
-            has_files: _,
-            is_interrupted: _,
-            // These and `fsync` concern only syncs, crashes and `work`, whose code the calm loop shares.
-            syncing: _,
-            boot: _,
-            rng: _,
-            factor: _,
-            free_at: _,
-            backlog: _,
-            planned: _,
-            discarded: _,
-            file_bytes: _,
-            accepted: _,
-            transferred: _,
-            overtaken: _,
-            unseen_loss: _,
-            // Only a node with files reads this, through the backend that both loops share.
-            errors: _,
-        } = self;
-        let DiskModel { speed, sync: _, fsync: _ } = model;
-        (self.is_settled() && self.durable() && self.needs_no_undo(model))
-            && (variations.is_none() && speed.is_none() && !full)
+    pub(crate) fn stays_instant(&self, model: &DiskModel) -> bool {
+        self.needs_no_undo(model) && self.variations.is_none() && model.speed.is_none() && !self.full
     }
 
     /// Registers a write that `inverse` undoes. `handler` is the number of the event that has made it.

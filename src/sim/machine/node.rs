@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 
-use super::backlog::Backlog;
+use super::backlog::Slowdown;
 use super::clock::{Clock, Wander};
 use super::disk::Disk;
 use super::timers::Timers;
@@ -53,6 +53,9 @@ pub(crate) struct Machine<P: Protocol> {
     /// Whether the node's handlers run outside the world.
     #[serde(skip)]
     pub(crate) external: bool,
+    /// During a calm stretch, whether each write is durable at once and nothing else needs to see it.
+    #[serde(skip)]
+    pub(crate) only_counts_writes: bool,
     /// The number of times that the node has started.
     pub(crate) incarnation: u32,
     pub(crate) clock: Clock,
@@ -89,7 +92,7 @@ pub(crate) struct Machine<P: Protocol> {
     pub(crate) isolated: bool,
 }
 
-/// A single-server FIFO queue of inputs.
+/// A single server, whose FIFO queue is in the node's [inbox](super::inbox).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(C)]
 pub(crate) struct Processor {
@@ -97,18 +100,22 @@ pub(crate) struct Processor {
     pub(crate) extra: Time,
     pub(crate) factor: f64,
     pub(crate) rng: Rng,
-    /// For each queued message with a nonzero transfer time: its event's sequence number, and the time from
-    /// its first byte to its last.
+    /// Only for the migration of saves up to 0.8.0: the transfer times of queued messages, by their events.
     #[serde(default)]
-    pub(crate) lasted: VecDeque<(u64, Time)>,
-    #[serde(default)]
-    pub(crate) backlog: Backlog,
+    pub(crate) lasted: Vec<(u64, Time)>,
     /// The sum of all service times, including those in the queue.
     #[serde(skip)]
     pub(crate) accepted: Time,
     /// The time that a slowdown adds to each request of a node with workers, in place of `extra`.
     #[serde(default)]
     pub(crate) extra_work: Time,
+}
+
+impl Processor {
+    #[inline]
+    pub(crate) fn slowdown(&self) -> Slowdown {
+        Slowdown { factor: self.factor, extra: self.extra }
+    }
 }
 
 /// An active omission fault: the node drops some messages that it sends or receives.
@@ -135,17 +142,9 @@ pub(crate) struct Lie<P: Protocol> {
 impl<P: Protocol> Node<P> {
     pub(crate) fn new(name: String, node: P, id: NodeId, seed: u64) -> Self {
         let stream = |purpose| Rng::stream(seed, purpose, id.0, 0);
-        let (rng, lasted) = (stream(Purpose::Service), VecDeque::new());
-        let processor = Processor {
-            rng,
-            free_at: 0,
-            factor: 1.0,
-            extra: 0,
-            lasted,
-            backlog: Backlog::default(),
-            accepted: 0,
-            extra_work: 0,
-        };
+        let (rng, lasted) = (stream(Purpose::Service), Vec::new());
+        let processor =
+            Processor { rng, free_at: 0, factor: 1.0, extra: 0, lasted, accepted: 0, extra_work: 0 };
         let machine = Machine {
             disk: Disk::new(stream(Purpose::Disk)),
             clock: Clock::default(),
@@ -161,6 +160,7 @@ impl<P: Protocol> Node<P> {
             starts_on_resume: false,
             boots_paused: false,
             external: false,
+            only_counts_writes: false,
             always_reachable: false,
             remote: false,
             isolated: false,
@@ -202,8 +202,6 @@ impl<P: Protocol> Node<P> {
         machine.waiting.clear();
         machine.paused = false;
         machine.processor.free_at = now;
-        machine.processor.lasted.clear();
-        machine.processor.backlog.clear();
         true
     }
 

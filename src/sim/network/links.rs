@@ -234,37 +234,67 @@ impl Links {
 
     /// Sends a message of `size` bytes whose first and last byte leave the sender at the times in `left`.
     /// Returns whether and when it arrives.
-    pub(crate) fn send(&mut self, mut left: Transfer, from: NodeId, to: NodeId, size: u64) -> Fate {
+    #[inline(never)]
+    pub(crate) fn send(&mut self, left: Transfer, from: NodeId, to: NodeId, size: u64) -> Fate {
+        self.send_with_faults::<true>(left, from, to, size)
+    }
+
+    /// Like [`send`](Self::send). `CALM` leaves out the tests that cannot apply to [calm](Self::is_calm) links.
+    #[inline(always)]
+    pub(crate) fn send_as<const CALM: bool>(
+        &mut self,
+        left: Transfer,
+        from: NodeId,
+        to: NodeId,
+        size: u64,
+    ) -> Fate {
+        if CALM {
+            self.send_with_faults::<false>(left, from, to, size)
+        } else {
+            self.send(left, from, to, size)
+        }
+    }
+
+    #[inline(always)]
+    fn send_with_faults<const FAULTS: bool>(
+        &mut self,
+        mut left: Transfer,
+        from: NodeId,
+        to: NodeId,
+        size: u64,
+    ) -> Fate {
         let (from, to) = self.ends(from, to);
-        if self.cut.has(from, to) {
+        if FAULTS && self.cut.has(from, to) {
             return Fate::Cut;
         }
-        let told = if self.told.is_empty() { None } else { self.next_scripted(from, to) };
+        let told = if !FAULTS || self.told.is_empty() { None } else { self.next_scripted(from, to) };
         let Self { network, used, fronts, seed, accepted, .. } = self;
         let mut accept = |ends, rate| {
             let (sum, duration) = (accepted.entry(ends).or_insert(0), transfer_time(size, rate));
             *sum = sum.wrapping_add(duration);
             duration
         };
-        if let Some(rate) = network.backbone_between(from, to) {
+        if FAULTS && let Some(rate) = network.backbone_between(from, to) {
             left = left.through(&mut self.backbone_until, accept(None, rate));
         }
         let mut extra = network.places.as_ref().map_or(0, |it| it.delay(from, to));
-        if let (Some(latency), true, None) = (network.constant_latency(), fronts.is_empty(), told) {
+        if let (Some(latency), true, None) = (network.constant_latency(), !FAULTS || fronts.is_empty(), told)
+        {
             return Fate::Arrives(left.later(latency).later(extra));
         }
         let link = used.entry((from, to)).or_insert_with(|| Link::new(*seed, from, to));
         let rng = &mut link.rng;
         let mut twice = false;
-        if told == Some(ScriptedFate::Lost) || told.is_none() && rng.happens(network.loss) {
+        if told == Some(ScriptedFate::Lost) || FAULTS && told.is_none() && rng.happens(network.loss) {
             return Fate::Lost;
         } else if let Some(ScriptedFate::Late(time)) = told {
             extra += time;
-        } else if told.is_none() {
+        } else if FAULTS && told.is_none() {
             twice = rng.happens(network.duplicate);
         }
         // A scripted outcome also overrides injected link faults.
-        for front in fronts.iter().filter(|it| told.is_none() && it.covers(from, to)) {
+        let fronts = if FAULTS && told.is_none() { &fronts[..] } else { &[] };
+        for front in fronts.iter().filter(|it| it.covers(from, to)) {
             if rng.happens(front.weather.loss) {
                 return Fate::Lost;
             }
@@ -274,7 +304,7 @@ impl Links {
             twice |= rng.happens(front.weather.duplicate);
             extra += front.weather.delay.as_ref().map_or(0, |it| it.sample(rng));
         }
-        if let Some(bandwidth) = network.bandwidth {
+        if FAULTS && let Some(bandwidth) = network.bandwidth {
             left = left.through(&mut link.free_at, accept(Some((from, to)), bandwidth));
         }
         let mut in_order = |passing: Transfer| {
@@ -304,7 +334,7 @@ impl Links {
         if self.cut.has(from, to) {
             return Fate::Cut;
         }
-        let mut delay = self.calm_delay(from, to);
+        let mut delay = self.delay(from, to);
         let Self { network, used, fronts, seed, .. } = self;
         if network.loss != Probability::NEVER || !fronts.is_empty() {
             let rng = &mut used.entry((from, to)).or_insert_with(|| Link::new(*seed, from, to)).rng;
@@ -325,20 +355,19 @@ impl Links {
         Fate::Arrives(left.later(delay))
     }
 
-    /// Returns `true` if each message arrives once, after a delay that depends only on its link.
+    /// Returns `true` if each message arrives once, and only interfaces limit the bandwidth.
     pub(crate) fn is_calm(&self) -> bool {
-        // A calm message uses the same hosts and random streams, and queues for no bandwidth.
+        // A calm message uses the same hosts and random streams, and queues for no link or backbone.
         let Self { network, cut, fronts, told, hosts: _, seed: _, used: _, backbone_until: _, accepted: _ } =
             self;
         let Network {
             loss,
             duplicate,
             fifo,
-            // `needs_sizes` tests these.
-            bandwidth: _,
-            interface: _,
-            backbone: _,
-            count_bytes: _,
+            bandwidth,
+            interface,
+            backbone,
+            count_bytes,
             // These apply to calm messages too.
             latency: _,
             places: _,
@@ -346,12 +375,12 @@ impl Links {
         } = network;
         (cut.is_empty() && fronts.is_empty() && told.is_empty())
             && [*loss, *duplicate] == [Probability::NEVER; 2]
-            && !(*fifo || network.needs_sizes())
+            && (bandwidth.is_none() && backbone.is_none())
+            && (interface.is_some() || !(*fifo || *count_bytes)) // only then is a calm message measured
     }
 
-    /// Draws the delay of a message between two machines while the links are [calm](Self::is_calm).
-    #[inline]
-    pub(crate) fn calm_delay(&mut self, from: NodeId, to: NodeId) -> Time {
+    /// Draws the delay of a message between two machines, without any queue or fault.
+    fn delay(&mut self, from: NodeId, to: NodeId) -> Time {
         let latency = match &self.network.latency {
             crate::Distribution::Constant(latency) => *latency,
             random => {

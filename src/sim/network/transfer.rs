@@ -2,7 +2,8 @@
 //! queue.
 use distlab_data::{Deserialize, Serialize};
 
-use crate::{NodeId, Time};
+use crate::collections::slab::Slab;
+use crate::{NodeId, SortedSet, Time};
 
 /// The times at which the first and the last byte of a message pass a point in the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,86 +121,31 @@ pub(crate) struct Transit {
     /// The number of copies that were lost, after each of which TCP sends the message again.
     #[serde(default)]
     pub(crate) retransmissions: u8,
-    /// Whether `size` is known to be that of the present content, so that the receiver need not measure it again.
+    /// The hash of the message from the walk that has found its size, which saves the receiver another.
     #[serde(skip)]
-    pub(crate) is_measured: bool,
+    pub(crate) digest: Option<u64>,
 }
 
 impl Transit {
-    /// Returns the state of a message that has needed none on its way, and arrives at `now`.
-    pub(crate) fn arrived(from: NodeId, to: NodeId, size: u64, now: Time) -> Self {
-        let (stage, passing) = (Stage::Whole, Transfer { first: now, last: now });
-        Self {
-            from,
-            to,
-            stage,
-            size,
-            passing,
-            left_at: now,
-            torn: false,
-            retransmissions: 0,
-            is_measured: false,
-        }
+    /// Returns the state of an input that has needed none on its way, and has arrived at the times in `passing`.
+    pub(crate) fn arrived(from: NodeId, to: NodeId, size: u64, passing: Transfer) -> Self {
+        let (stage, left_at) = (Stage::Whole, passing.last);
+        Self { from, to, stage, size, passing, left_at, torn: false, retransmissions: 0, digest: None }
     }
 }
 
-/// A slab of all messages in transit, indexed by transit number.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Transits {
-    all: Vec<Option<Transit>>,
-    free: Vec<u32>,
-}
-
-impl Transits {
-    #[inline(always)] // the record is then built in its slot
-    pub(crate) fn add(&mut self, transit: Transit) -> u32 {
-        let number = self.free.pop().unwrap_or_else(|| {
-            self.all.push(None);
-            self.all.len() as u32 - 1
-        });
-        self.all[number as usize] = Some(transit);
-        number
-    }
-
-    #[inline]
-    pub(crate) fn take(&mut self, number: u32) -> Transit {
-        self.free.push(number);
-        self.all[number as usize].take().expect("the transit number is in use")
-    }
-
-    pub(crate) fn get(&self, number: u32) -> Transit {
-        self.all[number as usize].expect("the transit number is in use")
-    }
-
-    #[inline]
-    pub(crate) fn get_mut(&mut self, number: u32) -> &mut Transit {
-        self.all[number as usize].as_mut().expect("the transit number is in use")
-    }
-
+impl Slab<Transit> {
     /// Marks the messages that `node` would send after `last` as torn (never delivered), after a power loss.
     /// Returns their receivers.
-    pub(crate) fn tear(&mut self, node: NodeId, last: Time) -> Vec<NodeId> {
+    pub(crate) fn tear(&mut self, node: NodeId, last: Time) -> SortedSet<NodeId> {
         let is_unsent =
             |it: &Transit| it.left_at > last || (it.retransmissions > 0 && it.stage == Stage::Waits);
-        let cut_short = self.all.iter_mut().flatten().filter(|it| it.from == node && is_unsent(it));
+        let cut_short = self.iter_mut().filter(|it| it.from == node && is_unsent(it));
         let torn = cut_short.map(|it| {
             it.torn = true;
             it.to
         });
         torn.collect()
-    }
-
-    /// Returns `true` if a message between two nodes, in either direction, was lost and is sent again.
-    pub(crate) fn is_retransmitting(&self, one: NodeId, other: NodeId) -> bool {
-        let mut repeated = self.all.iter().flatten().filter(|transit| transit.retransmissions > 0);
-        repeated.any(|transit| [(one, other), (other, one)].contains(&(transit.from, transit.to)))
-    }
-
-    /// Returns the time at which `node`'s interface finishes receiving the messages queued there, ignoring
-    /// torn ones, or 0 if there are none.
-    pub(crate) fn received_until(&self, node: NodeId) -> Time {
-        let coming = |it: &&Transit| it.to == node && it.stage == Stage::Whole && !it.torn;
-        self.all.iter().flatten().filter(coming).map(|it| it.passing.last).max().unwrap_or(0)
     }
 }
 

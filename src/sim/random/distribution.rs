@@ -125,6 +125,15 @@ impl Distribution {
         }
     }
 
+    /// Returns a duration that no sample is below.
+    pub(crate) fn lower_bound(&self) -> Time {
+        match self {
+            Self::Constant(least) | Self::Uniform { min: least, .. } => *least,
+            Self::Shifted { offset, of } => offset.saturating_add(of.lower_bound()).min(Self::LONGEST),
+            _ => 0,
+        }
+    }
+
     /// Returns the mean in nanoseconds, or `None` if it is infinite. The cap at [`LONGEST`](Self::LONGEST) is
     /// ignored.
     pub fn mean_ns(&self) -> Option<f64> {

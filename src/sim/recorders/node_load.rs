@@ -20,6 +20,15 @@ const MAX_TOTAL_BINS: u64 = 250_000;
 const MIN_BINS: u64 = 40;
 /// The highest limit on the number of bins of one node.
 const MAX_BINS: u64 = 1_000;
+/// The widths of bins: 1, 5, 10, 50, 100 ms and so on. Each divides the next and all round durations above it.
+const WIDTHS: [Time; 26] = {
+    let (mut widths, mut at) = ([1_000_000; 26], 1);
+    while at < widths.len() {
+        widths[at] = widths[at - 1] * if at % 2 == 1 { 5 } else { 2 };
+        at += 1;
+    }
+    widths
+};
 /// The resolution of the recent busy time, in nanoseconds.
 const TICK: Time = 100_000_000;
 
@@ -143,6 +152,24 @@ struct ClosedBin {
     usage: Usage,
 }
 
+/// Saves closed bins by node, since the order between nodes depends on when their letters were admitted.
+mod by_node {
+    use serde::{Serialize, Serializer};
+
+    use super::{Chunked, ClosedBin};
+    pub(super) use crate::values::Unchanged as Read;
+
+    pub(super) struct Write<'a>(pub &'a Chunked<ClosedBin>);
+
+    impl Serialize for Write<'_> {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            let mut sorted: Vec<&ClosedBin> = self.0.iter().collect(); // their number is bounded
+            sorted.sort_by_key(|bin| bin.node);
+            serializer.collect_seq(sorted)
+        }
+    }
+}
+
 /// The open bin of one node. The fields that every message touches come first, to share a cache line.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[repr(C)]
@@ -165,11 +192,13 @@ struct Meter {
 }
 
 impl Meter {
+    #[inline(always)] // each change of a level begins with it
     fn integrate(&mut self, until: Time) {
-        if !self.levels.is_idle() {
+        if until > self.integrated && !self.levels.is_idle() {
             let Levels { in_processor, held, length, .. } = self.levels;
-            let elapsed = until.saturating_sub(self.integrated) as f64;
-            self.usage.queued_ns += elapsed * (f64::from(in_processor) + f64::from(held) + f64::from(length));
+            let elapsed = (until - self.integrated) as f64;
+            self.usage.queued_ns +=
+                elapsed * (u64::from(in_processor) + u64::from(held) + u64::from(length)) as f64;
             self.usage.busy_ns += elapsed * self.levels.busy_fraction();
         }
         self.integrated = until;
@@ -197,6 +226,7 @@ impl HeldWorkers {
 pub(crate) struct Recorder {
     meters: Vec<Meter>,
     /// The closed bins. Those of one node are in order of time.
+    #[serde(with = "by_node")]
     closed: Chunked<ClosedBin>,
     /// The number of times that bins have been widened.
     widened: u8,
@@ -225,13 +255,23 @@ impl Recorder {
     }
 
     /// Returns the node's levels, for a change at `now`.
+    #[inline]
     pub(crate) fn levels(&mut self, node: NodeId, now: Time) -> &mut Levels {
-        let meter = self.meter(node, now);
+        if self.meters.get(node.index()).is_none_or(|meter| now >= meter.end || now >= meter.next_tick) {
+            self.pass_bins_and_ticks(node, now);
+        }
+        let meter = &mut self.meters[node.index()];
         meter.integrate(now);
+        &mut meter.levels
+    }
+
+    #[inline(never)]
+    fn pass_bins_and_ticks(&mut self, node: NodeId, now: Time) {
+        let meter = self.meter(node, now);
         if now >= meter.next_tick {
+            meter.integrate(now);
             self.pass_ticks(node, now);
         }
-        &mut self.meters[node.index()].levels
     }
 
     /// Records the busy time at the first tick since the last change of a node's levels, and at `now`.
@@ -265,6 +305,7 @@ impl Recorder {
     }
 
     /// Removes one input from the node's processor.
+    #[inline]
     pub(crate) fn leave_processor(&mut self, node: NodeId, now: Time) {
         let levels = self.levels(node, now);
         levels.in_processor = levels.in_processor.saturating_sub(1);
@@ -359,19 +400,16 @@ impl Recorder {
         meter.end = end_of(current, width);
     }
 
-    /// Returns the width of a bin: 1, 5, 10, 50, 100 ms and so on. Each width divides the next and all round
-    /// durations above it.
+    /// Returns the width of a bin.
     #[inline]
     fn width(&self) -> Time {
-        const WIDTHS: [Time; 26] = {
-            let (mut widths, mut at) = ([1_000_000; 26], 1);
-            while at < widths.len() {
-                widths[at] = widths[at - 1] * if at % 2 == 1 { 5 } else { 2 };
-                at += 1;
-            }
-            widths
-        };
         WIDTHS[usize::from(self.widened).min(WIDTHS.len() - 1)]
+    }
+
+    /// Returns the first time from `now` on after which bins are merged.
+    pub(crate) fn next_widening(&self, now: Time) -> Time {
+        let mut ends = WIDTHS.iter().map(|width| width.saturating_mul(self.most_bins()));
+        ends.find(|end| *end >= now).unwrap_or(Time::MAX)
     }
 
     /// Returns the allowed number of bins of one node.

@@ -1,10 +1,13 @@
 //! Upgrades worlds that earlier versions have saved. The bindings call these methods when they open such a file.
 //!
-//! Two things cannot be restored. The queued jobs of a world of 0.3.0 or earlier are not in its backlogs, so they keep
+//! Two things cannot be restored. The queued jobs of a disk of 0.3.0 or earlier are not in its backlog, so they keep
 //! their ends under a new slowdown. The parts of a joined world of 0.5.0 have no counters.
+use crate::machine::backlog::Job;
+use crate::machine::inbox::Letter;
+use crate::network::transfer::{Transfer, Transit};
 use crate::recorders::timeline::ChangeKind;
 use crate::workload::RequestTrace;
-use crate::world::World;
+use crate::world::{Event, World};
 use crate::{Input, NodeId, Protocol, Storage};
 
 #[doc(hidden)]
@@ -12,6 +15,7 @@ impl<P: Protocol> World<P> {
     /// Upgrades the engine's own state. Each step leaves a world alone that does not need it.
     pub fn migrate(&mut self) {
         self.postpone_paused_starts();
+        self.fill_inboxes();
         self.restore_fault_log();
         self.restore_faults_in_force();
         // Early versions recorded neither of these, so their records begin now.
@@ -54,6 +58,32 @@ impl<P: Protocol> World<P> {
                 (node.state, node.machine.starts_on_resume) = (None, true);
             }
         }
+    }
+
+    /// Up to 0.8.0, each input in the queue of a processor was an event.
+    fn fill_inboxes(&mut self) {
+        let is_job = |event: &Event<P>| matches!(event, Event::Served { node, incarnation, in_processor: true, .. } if self.is_current(*node, *incarnation));
+        let jobs = self.core.queue.in_order().into_iter().filter(|(_, _, event)| is_job(event));
+        for number in jobs.map(|(_, number, _)| number).collect::<Vec<_>>() {
+            let Some((end, Event::Served { node, input, .. })) = self.core.queue.remove(number) else {
+                continue;
+            };
+            let (processor, inboxes) = (&self.nodes[node.index()].machine.processor, &mut self.core.inboxes);
+            let lasted = processor.lasted.binary_search_by_key(&number, |(event, _)| *event);
+            let passing = Transfer { first: 0, last: lasted.map_or(0, |index| processor.lasted[index].1) };
+            let slot = inboxes.letters.add(Letter {
+                input,
+                transit: Transit::arrived(node, node, 0, passing),
+                transfer: 0,
+            });
+            inboxes.cover(node.index() + 1);
+            let jobs = &mut inboxes.of_nodes[node.index()].jobs;
+            let duration = end.saturating_sub(jobs.back().map_or(self.core.now, |(earlier, _)| earlier.end));
+            let work = (duration.saturating_sub(processor.extra) as f64 / processor.factor) as u64;
+            jobs.push_back((Job { number, work, end }, slot));
+        }
+        self.nodes.iter_mut().for_each(|node| node.machine.processor.lasted.clear());
+        self.core.inboxes.has_all_alarms = false;
     }
 
     /// Up to 0.8.0, no fault had an end of its own, so the log tells which faults are in force.

@@ -22,7 +22,7 @@ pub use control::restore::Restored;
 pub use control::snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
 pub use control::trials::{Plan, Trial, cancellable_trials, trials};
 use distlab_data::{Deserialize, Serialize};
-pub use event_loop::port::{is_out_of_band, size_of_message};
+pub use event_loop::port::is_out_of_band;
 pub use event_loop::service::Service;
 pub use external::{Delivery, Handoff};
 use faults::first_starts::{FirstStarts, Starting};
@@ -34,14 +34,16 @@ use recording::invariants::Watch;
 pub use recording::invariants::{Invariants, with_node_names};
 pub use recording::resources::BusyTime;
 
+use crate::collections::slab::Slab;
 use crate::error::{Error, Violation};
 use crate::faults::fault::Fault;
 use crate::faults::in_force::InForce;
 use crate::machine::disk::DiskModel;
+use crate::machine::inbox::{Inboxes, Letter};
 use crate::machine::node::Node;
 use crate::network::links::{Links, ScriptedFate};
 use crate::network::model::Network;
-use crate::network::transfer::{Transfer, Transits};
+use crate::network::transfer::{Transfer, Transit};
 use crate::random::distribution::Distribution;
 use crate::recorders::fingerprint::Fingerprint;
 use crate::recorders::history::{History, NO_LOAD, Op};
@@ -139,11 +141,11 @@ pub(crate) enum Event<P: Protocol> {
         #[serde(default)]
         lasted: Time,
     },
-    /// A message reaches its next bandwidth-limited hop. `transit` is its index in `Core::transits`.
+    /// A message that is in no inbox reaches its next hop. `transit` is its index in `Core::transits`.
     Transit { msg: P::Msg, from: NodeId, to: NodeId, transit: u32 },
     /// A node's message to itself arrives.
     Loopback { msg: P::Msg, node: NodeId, incarnation: u32 },
-    /// The service time of an input ends.
+    /// An input is due that a pause has delayed, or that manual mode has taken from the processor's queue.
     Served {
         input: Input<P>,
         node: NodeId,
@@ -203,7 +205,7 @@ pub(crate) struct Core<P: Protocol> {
     /// Scripted results for the next nondeterministic choices of handlers.
     script: VecDeque<u32>,
     #[serde(default)]
-    transits: Transits,
+    transits: Slab<Transit>,
     /// The time from the first to the last byte of the message being handled.
     #[serde(default)]
     lasted: Time,
@@ -264,6 +266,14 @@ pub(crate) struct Core<P: Protocol> {
     /// The first start in progress, if it is recorded or repeated.
     #[serde(skip, default = "Option::default")]
     starting: Option<Starting<P>>,
+    #[serde(default = "Inboxes::default")]
+    inboxes: Inboxes<P>,
+    /// The time of the latest arrival that an inbox has admitted afterwards.
+    #[serde(skip)]
+    latest_arrival: Time,
+    /// The digest of the message that is about to be handled, if it is known.
+    #[serde(skip)]
+    digest: Option<u64>,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -323,7 +333,10 @@ impl<P: Protocol> World<P> {
             collected: Vec::new(),
             completed: None,
             script: VecDeque::new(),
-            transits: Transits::default(),
+            transits: Slab::default(),
+            inboxes: Inboxes::default(),
+            latest_arrival: 0,
+            digest: None,
             tcp: Default::default(),
             lasted: 0,
             watchers: Watchers::default(),
@@ -429,7 +442,7 @@ impl<P: Protocol> World<P> {
         self.check_node(to)?;
         let count = self.nodes.len() as u32;
         let left = Transfer::at(self.core.now);
-        self.core.transmit(from, to, msg, left, &mut self.nodes[from.index()].machine, count);
+        self.core.transmit::<false>(from, to, msg, left, &mut self.nodes[from.index()].machine, count);
         Ok(())
     }
 
@@ -541,16 +554,22 @@ impl<P: Protocol> World<P> {
     pub fn set_trace(&mut self, level: TraceLevel) {
         self.core.trace.set_level(level, self.core.now);
     }
-    /// Returns the number of entries in the event queue. This may include entries of postponed or cancelled
-    /// timers.
+    /// Returns the number of pending events, including the inputs in inboxes. This may include entries of postponed
+    /// or cancelled timers.
+    #[inline]
     pub fn waiting(&self) -> usize {
-        self.core.queue.len()
+        self.core.queue.len() + self.core.inboxes.letters.len()
     }
     /// Grows the large collections that are nearly full by a small step, as far as memory allows. Returns the number
     /// of rows, events and timers that can then be added before one of them doubles.
     #[doc(hidden)]
     pub fn reserve_headroom(&mut self) -> usize {
-        let shared = self.core.trace.headroom().min(self.core.queue.headroom());
+        let shared = self
+            .core
+            .trace
+            .headroom()
+            .min(self.core.queue.headroom())
+            .min(self.core.inboxes.letters.headroom());
         self.nodes.iter_mut().map(|node| node.machine.timers.headroom()).fold(shared, usize::min)
     }
     /// Returns the bytes that a clone copies for the trace and the event queue. The states of nodes add to them.
@@ -559,7 +578,8 @@ impl<P: Protocol> World<P> {
         let (rows, changes) = (self.core.trace.rows().len(), self.core.trace.timeline().changes().len());
         rows * size_of::<crate::Row>()
             + changes * size_of::<crate::Change>()
-            + self.waiting() * size_of::<Event<P>>()
+            + self.core.queue.len() * size_of::<Event<P>>()
+            + self.core.inboxes.letters.len() * size_of::<Letter<P>>()
     }
     /// Returns all cut links as (from, to).
     pub fn cuts(&self) -> Vec<(NodeId, NodeId)> {
@@ -593,6 +613,27 @@ impl<P: Protocol> World<P> {
 
     fn check_node(&self, node: NodeId) -> Result<(), Error> {
         if node.index() < self.nodes.len() { Ok(()) } else { Err(Error::unknown(node, self.nodes.len())) }
+    }
+}
+
+impl<P: Protocol> Event<P> {
+    /// Returns the node that takes a step or sends a message in this event, unless it is a fault.
+    #[inline(always)]
+    fn node(&self) -> Option<NodeId> {
+        match *self {
+            Self::Arrive { to: node, .. }
+            | Self::Transit { to: node, .. }
+            | Self::Local { to: node, .. }
+            | Self::Loopback { node, .. }
+            | Self::Served { node, .. }
+            | Self::Timer { node, .. }
+            | Self::Sync { node, .. }
+            | Self::Start { node }
+            | Self::Call { node, .. }
+            | Self::Next { client: node, .. }
+            | Self::Notice { node, .. } => Some(node),
+            Self::Fault(_) | Self::Wander { .. } | Self::Step(_) | Self::CallTimeout(_) => None,
+        }
     }
 }
 

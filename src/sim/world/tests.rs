@@ -398,3 +398,56 @@ fn invariants_see_every_write_and_all_are_counted() {
         assert_eq!(world.watched().map(|it| it.0.writes), watched.then_some(3));
     }
 }
+
+/// Returns a world with drawn costs, in which payloads of all sizes overtake each other, and a node crashes or slows.
+fn busy_world(seed: u64, trace: TraceLevel) -> World<Carrier> {
+    let mut rng = crate::Rng::stream(seed, crate::Purpose::Node, 0, 0);
+    let latency = [Distribution::Constant(MS), Distribution::Uniform { min: 0, max: 3 * MS }];
+    let services = [Distribution::Constant(MS / 2), Distribution::Exponential { mean: MS }, Distribution::Constant(0)];
+    let network = Network { latency: latency[rng.below(2) as usize].clone(), fifo: rng.below(2) == 0, ..lan() };
+    let service = Some(services[rng.below(3) as usize].clone());
+    let mut world = world(4, Config { seed, service, trace, ..on(network) });
+    world.set_free(NodeId(3), false);
+    let node = NodeId(rng.below(3) as u32);
+    let crash = Fault::Crash { node, lose_unsynced: true, torn: false, corrupt: false };
+    world.schedule(rng.below(60) * MS, crash).unwrap();
+    world.schedule(70 * MS, Fault::Recover { node }).unwrap();
+    world.schedule(rng.below(90) * MS, Fault::Slow { node: NodeId(0), factor: 0.5, extra: 0 }).unwrap();
+    for from in (0..40).map(|_| rng.below(4) as u32).collect::<Vec<_>>() {
+        let next = (0..60).map(|_| NodeId(rng.below(4) as u32)).collect();
+        let bytes = [0, 1, 100, 12_500, 50_000][rng.below(5) as usize];
+        world.post(NodeId(from), NodeId((from + 1) % 4), Msg::Load(bytes, next, rng.below(2) == 0)).unwrap();
+    }
+    world
+}
+
+#[test]
+fn inboxes_that_look_ahead_leave_the_same_world_as_single_steps_and_a_full_trace() {
+    for seed in 0..60 {
+        let (mut sliced, mut stepped) = (busy_world(seed, TraceLevel::Off), busy_world(seed, TraceLevel::Off));
+        let mut traced = busy_world(seed, TraceLevel::Full);
+        for deadline in (1..=200).map(|slice| slice * 7_001_000) {
+            sliced.run_until(deadline).unwrap();
+            while stepped.run_some(deadline, 1, &mut 0).unwrap() {}
+            stepped.run_until(deadline).unwrap();
+            assert_eq!(sliced.pending(), stepped.pending(), "seed {seed} at {deadline}");
+            assert_eq!(sliced.metrics(), stepped.metrics(), "seed {seed} at {deadline}");
+            if deadline % 3 == 0 {
+                sliced = postcard::from_bytes(&postcard::to_vec(&sliced).unwrap()).unwrap();
+            }
+        }
+        traced.run_until(sliced.now()).unwrap();
+        assert!(sliced.metrics().delivered > 100, "seed {seed}");
+        assert_eq!([stepped.fingerprint(), traced.fingerprint()], [sliced.fingerprint(); 2], "seed {seed}");
+        assert_eq!(sliced.node_load(), stepped.node_load(), "seed {seed}");
+    }
+}
+
+#[test]
+fn the_queue_of_a_processor_has_no_events() {
+    let service = Some(Distribution::Constant(MS));
+    let mut world = world(2, Config { service, trace: TraceLevel::Off, ..on(lan()) });
+    (0..100).for_each(|_| world.post(NodeId(0), NodeId(1), Msg::Load(1, vec![], false)).unwrap());
+    world.run_until(10 * MS).unwrap();
+    assert_eq!((world.core.queue.len(), world.pending().len(), got(&world, 1).len()), (0, 92, 8));
+}

@@ -47,6 +47,41 @@ def test_calm_stretches_leave_the_same_world_as_single_steps(make):
     assert run(in_slices) == run(in_steps)
 
 
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"hardware": "datacenter"}, {"service": dl.Exponential("50us")}, {"network": dl.Network(latency="100us")}],
+    ids=["lan", "datacenter", "exponential", "ties"],
+)
+@pytest.mark.parametrize("system", [dl.Raft, dl.Dynamo])
+def test_full_queues_do_not_depend_on_slices_saves_or_the_trace(system, options):
+    def started(**more):
+        cluster = system(3, seed=2, **options, **more).run(until="0.97s")
+        cluster.workload(40, until="1.05s")
+        return cluster.at("1.02s").crash("n1", duration="5ms").at("1.03s").slow("n0", factor=2, duration="5ms")
+
+    whole, stepped, saved = started().run(until="1.1s"), started(), started()
+    stepped._world.run_while(lambda: True, 1_100_000_000)
+    assert stepped.run(until="1.1s").save() == whole.save()
+    for _ in range(10):
+        saved = dl.load(saved.run_for("13ms").save())
+    assert saved.fingerprint == whole.fingerprint == started(trace="full").run(until="1.1s").fingerprint
+
+
+def test_the_fingerprint_covers_the_content_of_a_measured_message():
+    class Sender(dl.Node):
+        def __init__(self, text):
+            self.text = text
+
+        def on_start(self, cx):
+            if cx.name == "n0":
+                cx.send("n1", self.text)
+
+        def on_message(self, cx, sender, msg): ...
+
+    first, same, other = (dl.Cluster.of([Sender(text), Sender(text)]).run().fingerprint for text in ("ab", "ab", "ac"))
+    assert first == same != other
+
+
 def rows(world, start=0):
     columns = world.history(start)
     return {name: list(columns[name]) for name in columns if name not in ("kind", "kinds", "nodes", "process")}

@@ -46,16 +46,14 @@ impl<P: Protocol> Core<P> {
             return found;
         };
         self.first_unanswered.insert((id, kind), oldest.0 as usize);
-        for (_, _, event) in self.queue.in_order() {
-            let queued = match event {
-                Event::Call { op, .. } => op,
-                Event::Served { incarnation, input, .. } if *incarnation == current => {
-                    let Input::Call(op, _) = input else { continue };
-                    op
-                }
-                _ => continue,
-            };
-            if let Ok(index) = found.binary_search(queued) {
+        let op_of = |input: &Input<P>| if let Input::Call(op, _) = input { Some(*op) } else { None };
+        let in_queue = self.queue.in_order().into_iter().filter_map(|(_, _, event)| match event {
+            Event::Call { op, .. } => Some(*op),
+            Event::Served { incarnation, input, .. } if *incarnation == current => op_of(input),
+            _ => None,
+        });
+        for queued in in_queue.chain(self.inboxes.arrived_at(id).filter_map(op_of)) {
+            if let Ok(index) = found.binary_search(&queued) {
                 found.remove(index);
             }
         }

@@ -63,7 +63,7 @@ impl<P: Protocol> Port<'_, P> {
         }
         let left = Transfer::at(self.core.now);
         self.core.mark(MarkKind::Returns, &[op.0]);
-        self.core.transmit(self.id, receipt.client, msg, left, self.machine, self.count);
+        self.transmit(receipt.client, msg, left);
         self.core.mark(MarkKind::Ends, &[]);
         true
     }

@@ -1,8 +1,10 @@
 //! Manual mode: lists pending events, delivers or drops them one by one, and edits node state.
 use crate::error::Error;
+use crate::machine::inbox::Listed;
 use crate::network::transfer::{Stage, Transit};
 use crate::recorders::trace::RowKind;
 use crate::values::label::label;
+use crate::values::measure::size_of_message;
 use crate::world::{Event, World};
 use crate::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
 
@@ -48,12 +50,18 @@ pub enum PendingKind<'a, P: Protocol> {
 impl<P: Protocol> World<P> {
     /// Returns all pending events in queue order. Takes O(n log n) time.
     pub fn pending(&self) -> Vec<Pending<'_, P>> {
-        self.core
-            .queue
-            .in_order()
-            .into_iter()
-            .filter_map(|(at, id, event)| self.to_pending(at, id, event))
-            .collect()
+        let events = self.core.queue.in_order().into_iter();
+        let mut found: Vec<_> =
+            events.filter_map(|(at, id, event)| Some(((at, id), self.to_pending(at, id, event)?))).collect();
+        for Listed { due: due @ (at, id), node, input, has_arrived } in self.core.inboxes.list() {
+            let kind = match input {
+                Input::Message(from, msg) if !has_arrived => PendingKind::Message(*from, msg),
+                _ => PendingKind::Service(input),
+            };
+            found.push((due, Pending { id, at, armed: id, node: Some(node), kind }));
+        }
+        found.sort_by_key(|(due, _)| *due);
+        found.into_iter().map(|(_, pending)| pending).collect()
     }
 
     /// Counts the messages of a kind that have reached a node, but wait because it is paused or its processor is busy.
@@ -62,9 +70,14 @@ impl<P: Protocol> World<P> {
     pub fn waiting_messages(&self, node: NodeId, kind: &str) -> usize {
         let counts = |input: &Input<P>| matches!(input, Input::Message(_, msg) if label(msg) == kind && !P::is_background_message(msg));
         let machine = &self.nodes[node.index()].machine;
-        let held = machine.waiting.iter().filter(|input| counts(input)).count();
-        // Searching the event queue is slow, and most nodes have no backlog.
-        if !self.manual && machine.processor.free_at.max(machine.resumed.0) < self.core.now {
+        let held = machine
+            .waiting
+            .iter()
+            .chain(self.core.inboxes.arrived_at(node))
+            .filter(|input| counts(input))
+            .count();
+        // Searching the event queue is slow, and it has inputs only at the instant of a resume.
+        if !self.manual && machine.resumed.0 < self.core.now {
             return held;
         }
         let is_waiting = |event: &Event<P>| {
@@ -138,6 +151,7 @@ impl<P: Protocol> World<P> {
     /// Like [`deliver`](Self::deliver), but time advances to `latest` at most.
     #[doc(hidden)]
     pub fn deliver_by(&mut self, id: u64, latest: Time) -> Result<(), Error> {
+        self.unpack(id);
         let (at, event) = self.core.queue.remove(id).ok_or(Error::NotPending { id })?;
         let at = at.min(latest);
         match event {
@@ -165,6 +179,7 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::NotPending`] if no pending event has this id.
     pub fn discard(&mut self, id: u64) -> Result<(), Error> {
+        self.unpack(id);
         let event = self.core.queue.remove(id).ok_or(Error::NotPending { id })?.1;
         if let Event::Transit { transit, .. } = event {
             self.core.transits.take(transit);
@@ -194,7 +209,8 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::NotPending`] if `id` is not a message in flight.
     pub fn replace(&mut self, id: u64, replacement: P::Msg) -> Result<(), Error> {
-        let message = self.core.queue.get_mut(id);
+        self.unpack_message(id);
+        let (message, size) = (self.core.queue.get_mut(id), size_of_message::<P>(&replacement));
         let Some(&mut (Event::Arrive { from, ref mut msg, .. } | Event::Transit { from, ref mut msg, .. })) =
             message
         else {
@@ -202,7 +218,9 @@ impl<P: Protocol> World<P> {
         };
         *msg = replacement;
         if let Some(Event::Transit { transit, .. }) = message {
-            self.core.transits.get_mut(*transit).is_measured = false;
+            let transit = self.core.transits.get_mut(*transit);
+            (transit.size, transit.digest) =
+                (if self.core.links.network.needs_sizes() { size } else { 0 }, None);
         }
         self.core.count(from, |metrics| metrics.lied += 1);
         Ok(())
@@ -213,12 +231,13 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::NotPending`] if `id` is not a message in flight.
     pub fn duplicate(&mut self, id: u64) -> Result<u64, Error> {
+        self.unpack_message(id);
         let (at, mut copy) = match self.core.queue.get(id) {
             Some((at, event @ (Event::Arrive { .. } | Event::Transit { .. }))) => (at, event.clone()),
             _ => return Err(Error::NotPending { id }),
         };
         if let Event::Transit { transit, .. } = &mut copy {
-            *transit = self.core.transits.add(self.core.transits.get(*transit));
+            *transit = self.core.transits.add(*self.core.transits.get(*transit));
         }
         let (Event::Arrive { from, to, ref msg, .. } | Event::Transit { from, to, ref msg, .. }) = copy
         else {
@@ -319,8 +338,6 @@ impl<P: Protocol> World<P> {
         for node in &mut self.nodes {
             let processor = &mut node.machine.processor;
             (processor.free_at, processor.factor, processor.extra, processor.extra_work) = (0, 1.0, 0, 0);
-            processor.lasted.clear();
-            processor.backlog.clear();
             node.machine.resumed = (0, 0);
         }
         for index in 0..self.nodes.len() {
@@ -329,6 +346,7 @@ impl<P: Protocol> World<P> {
                 self.settle_disk(NodeId(index as u32));
             }
         }
+        self.core.inboxes.nodes().for_each(|node| self.unpack_jobs(node, &|_| true));
         let served =
             |(_, id, event): (Time, u64, &Event<P>)| matches!(event, Event::Served { .. }).then_some(id);
         let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(served).collect();
@@ -408,7 +426,9 @@ impl<P: Protocol> World<P> {
                     | Event::Wander { .. }
             )
         };
-        self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event)).map(|(_, id, _)| id)
+        let event = self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event));
+        let letters = self.core.inboxes.list().into_iter().map(|letter| letter.due);
+        letters.chain(event.map(|(at, id, _)| (at, id))).min().map(|(_, id)| id)
     }
 
     /// Like [`settle`](Self::settle), but continues a count: `events` of the `max_events` have already been

@@ -3,7 +3,6 @@
 use crate::error::Error;
 use crate::machine::disk::HeldOutput;
 use crate::network::links::Channels;
-use crate::network::transfer::Transits;
 use crate::recorders::node_load::Levels;
 use crate::recorders::trace::RowKind;
 use crate::values::label::label;
@@ -43,6 +42,7 @@ impl<P: Protocol> World<P> {
                 collect_message(*node, input);
             }
         }
+        self.core.inboxes.list().into_iter().for_each(|letter| collect_message(letter.node, letter.input));
         for (_, _, event) in in_order {
             match event {
                 Event::Arrive { from, to, msg, .. } | Event::Transit { from, to, msg, .. } => {
@@ -105,7 +105,8 @@ impl<P: Protocol> World<P> {
             |(_, id, event): (_, u64, &Event<P>)| (!matches!(event, Event::Wander { .. })).then_some(id);
         let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(droppable).collect();
         waiting.into_iter().for_each(|id| drop(self.core.queue.remove(id)));
-        self.core.transits = Transits::default();
+        self.core.queue.remove_alarms();
+        (self.core.transits, self.core.inboxes) = Default::default();
         self.forget_ends();
         for (index, Restored { state, disk, timers }) in nodes.into_iter().enumerate() {
             let node = &mut self.nodes[index];
@@ -117,7 +118,6 @@ impl<P: Protocol> World<P> {
             (machine.paused, machine.starts_on_resume) = (false, false);
             machine.waiting.clear();
             machine.processor.free_at = self.core.now;
-            machine.processor.backlog.clear();
             let id = NodeId(index as u32);
             self.forget_ended_outages(id);
             *self.core.node_load.levels(id, self.core.now) = Levels::default();

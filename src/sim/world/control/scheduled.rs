@@ -140,7 +140,8 @@ impl<P: Protocol> World<P> {
     }
 
     /// Returns the time of the first entry in the event queue.
-    pub fn next_event_time(&self) -> Option<Time> {
+    pub fn next_event_time(&mut self) -> Option<Time> {
+        self.set_all_alarms();
         self.core.queue.next_at()
     }
 
@@ -198,7 +199,7 @@ impl<P: Protocol> World<P> {
             self.core.record(RowKind::Duplicate, from, to, number, || label(&msg));
         }
         self.core.cause = number;
-        self.arrive((from, to), from, msg, number, 0)
+        self.arrive::<false>((from, to), from, msg, number, 0)
     }
 
     fn end_schedule(&mut self, drawn: &[u64]) {

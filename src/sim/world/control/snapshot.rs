@@ -114,6 +114,9 @@ impl<P: Protocol> World<P> {
             most_effects: self.core.limits.effects,
             watch: self.watched(),
         };
+        for letter in self.core.inboxes.list() {
+            self.add_waiting(letter.node, letter.input, &mut snapshot)?;
+        }
         for (_, _, event) in self.core.queue.in_order() {
             self.add_event(event, &mut snapshot)?;
         }
@@ -160,7 +163,7 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// Adds an input that is queued for a processor, treating it as still in flight.
+    /// Adds an input that is in an inbox or was delayed, treating it as still in flight.
     fn add_waiting(
         &self,
         node: NodeId,

@@ -27,7 +27,7 @@ impl<P: Protocol> World<P> {
     fn has_foreground_event(&mut self) -> bool {
         let found = self.core.queue.find_slot(|event| self.is_foreground(event));
         self.core.queue.search_from = found.unwrap_or(0);
-        found.is_some()
+        found.is_some() || self.core.inboxes.letters.iter().any(|letter| is_foreground_input(&letter.input))
     }
 
     fn is_foreground(&self, event: &Event<P>) -> bool {
@@ -38,13 +38,15 @@ impl<P: Protocol> World<P> {
             }
             Event::Transit { transit, .. } if self.core.waits_for_repair(*transit) => false,
             Event::Arrive { msg, .. } | Event::Transit { msg, .. } => !P::is_background_message(msg),
-            Event::Served { input, .. } => {
-                !matches!(input, Input::Message(_, msg) if P::is_background_message(msg))
-            }
+            Event::Served { input, .. } => is_foreground_input(input),
             Event::CallTimeout(id) => {
                 self.core.joined().is_some_and(|joined| joined.caller_of(*id).is_some())
             }
             _ => true,
         }
     }
+}
+
+fn is_foreground_input<P: Protocol>(input: &Input<P>) -> bool {
+    !matches!(input, Input::Message(_, msg) if P::is_background_message(msg))
 }

@@ -1,4 +1,5 @@
 //! The event loop: `run.rs` turns events into calls of handlers, and `port.rs` turns their effects into events.
+pub(crate) mod arrivals;
 mod background;
 mod calm;
 pub(super) mod expired;

@@ -16,6 +16,7 @@ use crate::recorders::marks::MarkKind;
 use crate::recorders::node_load::LoadReport;
 use crate::recorders::trace::{NO_NODE, RowKind};
 use crate::values::label::label;
+use crate::values::measure::measure;
 use crate::world::faults::interrupting::Deferred;
 use crate::world::faults::kinds::has_kind;
 use crate::world::{Core, Event};
@@ -77,11 +78,6 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         match () {
             () if !self.admit_effect() => {}
             () if self.core.joined().is_some() => self.send_in_part(to, msg, order),
-            () if self.is_calm_to(to) => {
-                // The message is copied last, when the handler's stores to it no longer stall that.
-                let slot = self.core.reserve_arrival(self.id, (self.id, to), &msg);
-                std::mem::forget(slot.replace(Event::Arrive { from: self.id, to, msg, lasted: 0 }));
-            }
             () => self.send_output(order, to, msg),
         }
     }
@@ -261,20 +257,10 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 }
 
-/// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it.
-#[inline(never)]
-pub fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
-    P::weight(msg).unwrap_or_else(|| serialized_size::<P>(msg))
-}
-
 /// Returns `true` if `msg` bypasses all queues: see [`Protocol::weight`].
 #[inline]
 pub fn is_out_of_band<P: Protocol>(msg: &P::Msg) -> bool {
     P::is_background_message(msg) && P::weight(msg) == Some(0)
-}
-
-pub(crate) fn serialized_size<P: Protocol>(msg: &P::Msg) -> u64 {
-    postcard::serialized_size(msg).expect("messages are serializable") as u64
 }
 
 impl Choice {
@@ -328,18 +314,9 @@ impl<P: Protocol> Port<'_, P> {
         self.effects <= self.core.limits.effects
     }
 
-    /// Returns `true` if the world is calm, and `to` is another node that exists.
-    #[inline(always)]
-    fn is_calm_to(&self, to: NodeId) -> bool {
-        self.is_calm && to != self.id && to.0 < self.count
-    }
-
     /// Sends a message of the running handler, and tells the disk of it.
     #[inline(always)] // a call would copy the message
     pub(crate) fn send_output(&mut self, order: Order, to: NodeId, msg: P::Msg) {
-        if self.is_calm_to(to) {
-            return self.core.send_calm(self.id, to, msg);
-        }
         if self.deferred().is_some() {
             return self.defer(Effect::Send(to, msg, order));
         }
@@ -357,7 +334,15 @@ impl<P: Protocol> Port<'_, P> {
             Order::AsItComes => now.saturating_sub(self.core.lasted),
             _ => now,
         };
-        self.core.transmit(self.id, to, msg, Transfer { first, last: now }, self.machine, self.count);
+        self.transmit(to, msg, Transfer { first, last: now });
+    }
+
+    #[inline(always)]
+    pub(crate) fn transmit(&mut self, to: NodeId, msg: P::Msg, left: Transfer) {
+        match self.is_calm {
+            true => self.core.transmit::<true>(self.id, to, msg, left, self.machine, self.count),
+            false => self.core.transmit::<false>(self.id, to, msg, left, self.machine, self.count),
+        }
     }
 
     #[inline(always)]
@@ -417,16 +402,14 @@ impl<P: Protocol> Port<'_, P> {
 
     /// Counts the writes that the handler has not emitted, and releases its outputs. Returns the number of its effects.
     #[inline(always)] // a part of `dispatch`
-    pub(crate) fn end_handler<const CALM: bool>(&mut self, writes: u64, has_step: bool) -> u64 {
+    pub(crate) fn end_handler(&mut self, writes: u64, has_step: bool) -> u64 {
         if writes > 0 {
             self.core.count(self.id, |metrics| metrics.writes += writes);
         }
         if has_step {
             self.core.end_step();
         }
-        if !CALM {
-            self.settle();
-        }
+        self.settle();
         self.effects + writes
     }
 
@@ -479,7 +462,8 @@ impl<P: Protocol> Port<'_, P> {
 impl<P: Protocol> Core<P> {
     /// Sends a message, after applying the sender's omission and Byzantine faults. `left` gives the times at
     /// which its first and last byte leave the sender, and `count` is the number of nodes.
-    pub(crate) fn transmit(
+    #[inline(never)]
+    pub(crate) fn transmit<const CALM: bool>(
         &mut self,
         from: NodeId,
         to: NodeId,
@@ -503,16 +487,16 @@ impl<P: Protocol> Core<P> {
             self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "no such node");
         }
-        if !machine.omissions.is_empty() && machine.omits(&msg, self.links.host(to), true) {
+        if !CALM && !machine.omissions.is_empty() && machine.omits(&msg, self.links.host(to), true) {
             self.count(from, |metrics| metrics.omitted += 1);
             self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "omitted");
         }
         let mut sender = from;
-        if !machine.lies.is_empty() {
+        if !CALM && !machine.lies.is_empty() {
             (sender, msg) = self.falsify(from, to, msg, machine);
         }
-        self.send_over_network((sender, to), from, msg, left, machine);
+        self.send_over_network::<CALM>((sender, to), from, msg, left, machine);
     }
 
     /// Counts a sent message. Returns its kind if the trace or the metrics need it.
@@ -532,7 +516,7 @@ impl<P: Protocol> Core<P> {
 
     /// Hands a message to the network. `sender` is the claimed sender, and `from` the actual one.
     #[inline(always)] // a call would copy the message
-    fn send_over_network(
+    fn send_over_network<const CALM: bool>(
         &mut self,
         (sender, to): Route,
         from: NodeId,
@@ -540,27 +524,42 @@ impl<P: Protocol> Core<P> {
         left: Transfer,
         machine: &mut Machine<P>,
     ) {
-        let kind = if self.trace.full() { label(&msg) } else { "" };
-        self.record_payload(self.queue.next_number(), &msg); // each path below gives it that id
-        let size = if self.links.network.needs_sizes() { self.measure(from, &msg) } else { 0 };
-        let queues = size > 0 || !is_out_of_band::<P>(&msg);
-        if queues && self.links.network.has_shared_bandwidth() || sender != from {
-            return self.start_transfer((sender, to), from, msg, size, left, machine);
+        let is_traced = !CALM && self.trace.full();
+        let kind = if is_traced { label(&msg) } else { "" };
+        if is_traced {
+            self.record_payload(self.queue.next_number(), &msg); // each path below gives it that id
         }
-        if self.scheduled.as_ref().is_some_and(|it| it.control.messages) {
+        let network = &self.links.network;
+        let (needs_size, is_shared) = match CALM {
+            true => (network.interface.is_some(), network.interface.is_some()),
+            false => (network.needs_sizes(), network.has_shared_bandwidth()),
+        };
+        let measured @ (size, _) = if needs_size { self.measure(from, &msg) } else { (0, None) };
+        // Calm links have no queue apart from the interfaces.
+        let queues = size > 0 || (CALM && !is_shared) || !is_out_of_band::<P>(&msg);
+        if queues && is_shared || sender != from {
+            return self.start_transfer::<CALM>((sender, to), from, msg, measured, left, machine);
+        }
+        if !CALM && self.scheduled.as_ref().is_some_and(|it| it.control.messages) {
             return self.hold_for_schedule(from, to, msg);
         }
-        if queues && self.tcp.connects(from, to) {
+        if !CALM && queues && self.tcp.connects(from, to) {
             return self.start_connected((from, to), msg, size, left, machine);
         }
         let links = &mut self.links;
-        let fate =
-            if queues { links.send(left, from, to, size) } else { links.send_out_of_band(left, from, to) };
+        let fate = if queues {
+            links.send_as::<CALM>(left, from, to, size)
+        } else {
+            links.send_out_of_band(left, from, to)
+        };
         match fate {
             Fate::Arrives(it) => {
                 let id = self.queue.push(it.last, Event::Arrive { from, to, msg, lasted: it.duration() });
-                self.record(RowKind::Send, from, to, id, || kind);
+                if is_traced {
+                    self.row(RowKind::Send, from, to, id, kind);
+                }
             }
+            _ if CALM => unreachable!("a calm link delivers each message once"),
             Fate::Twice(first, second) => {
                 self.count(from, |metrics| metrics.duplicated += 1);
                 let arrive = |msg, it: Transfer| Event::Arrive { from, to, msg, lasted: it.duration() };
@@ -595,7 +594,7 @@ impl<P: Protocol> Core<P> {
         left: Transfer,
         machine: &mut Machine<P>,
     ) {
-        self.start_transfer(route, route.0, msg, size, left, machine);
+        self.start_transfer::<false>(route, route.0, msg, (size, None), left, machine);
     }
 
     /// Traces a message that is dropped when it is sent: a send row labeled with its kind, and a drop row
@@ -608,12 +607,13 @@ impl<P: Protocol> Core<P> {
         }
     }
 
-    /// Returns the size of a message in bytes, and adds it to the metrics and to the load of its sender.
-    fn measure(&mut self, from: NodeId, msg: &P::Msg) -> u64 {
-        let size = size_of_message::<P>(msg);
+    /// Returns the size and the digest of a message, and adds the size to the metrics and to the load of its sender.
+    #[inline(always)]
+    fn measure(&mut self, from: NodeId, msg: &P::Msg) -> (u64, Option<u64>) {
+        let (size, digest) = measure::<P>(msg);
         self.count(from, |metrics| metrics.bytes += size);
         self.node_load.usage(from, self.now).bytes_sent += size;
-        size
+        (size, digest)
     }
 
     /// Records the first response to an operation, and schedules the client's next request if it runs a

@@ -1,27 +1,30 @@
 //! The event queue. It orders 16-byte keys and stores the events in a separate slab, so sorting never moves
-//! an event and each comparison is a single integer comparison.
+//! an event and each comparison is a single integer comparison. The alarm of an inbox is a key without an event.
 use std::mem::ManuallyDrop;
 
 use distlab_data::{Deserialize, Serialize};
 use prefetch_index::prefetch_index;
 use serde::ser::{SerializeStruct, Serializer};
 
-use crate::Time;
 use crate::collections::headroom::headroom;
 use crate::machine::backlog::NewTimes;
+use crate::{NodeId, Time};
 
-/// The number of key bits that hold the event's slab index.
-const SLOT_BITS: u32 = 24;
+/// The number of key bits that hold the event's slab index, or an alarm's node and the bit [`ALARM`].
+const SLOT_BITS: u32 = 25;
 /// The number of key bits that hold the event's sequence number.
-const NUMBER_BITS: u32 = 40;
+const NUMBER_BITS: u32 = 39;
+const ALARM: u32 = 1 << (SLOT_BITS - 1);
 
 /// The maximum number of pending events.
-pub const MAX_PENDING: usize = 1 << SLOT_BITS;
+pub const MAX_PENDING: usize = ALARM as usize;
 /// The exclusive upper bound of sequence numbers in one world.
 pub const MAX_NUMBERS: u64 = 1 << NUMBER_BITS;
 
-/// The time (64 bits), sequence number (40 bits) and slab index (24 bits) of an event, packed so that keys
-/// compare as integers.
+/// A position in the order of events: a time and a sequence number.
+pub(crate) type Moment = (Time, u64);
+
+/// The time, sequence number and slab index of an event, packed so that keys compare as integers.
 type Key = u128;
 
 #[inline]
@@ -42,6 +45,11 @@ fn number_of(key: Key) -> u64 {
 #[inline]
 fn slot_of(key: Key) -> usize {
     (key as usize) & (MAX_PENDING - 1)
+}
+
+#[inline]
+fn is_alarm(key: Key) -> bool {
+    key as u32 & ALARM != 0
 }
 
 /// A bucket with at most this many keys is moved to `Queue::front`, the sorted list of the smallest keys,
@@ -78,6 +86,7 @@ pub struct Queue<T> {
     slab: Vec<Option<T>>,
     free: Vec<u32>,
     numbers: u64,
+    /// The number of keys, including those of alarms.
     len: usize,
     /// The slab index at which [`find_slot`](Self::find_slot) starts. Setting it to the last result makes a repeated
     /// search take constant time.
@@ -145,7 +154,7 @@ impl<T> Queue<T> {
 
     /// Returns the number of pending events.
     pub fn len(&self) -> usize {
-        self.len
+        self.slab.len() - self.free.len()
     }
 
     /// Adds `event` at time `at`, and returns its sequence number.
@@ -157,13 +166,29 @@ impl<T> Queue<T> {
         number
     }
 
-    /// Adds an event at time `at`, and returns its vacant slot, which the caller must fill. Unlike with
-    /// [`push`](Self::push), a message is then copied only once.
+    /// Adds an alarm for the inbox of a node. It is not saved, and only [`pop_alarm`](Self::pop_alarm) returns it.
+    #[inline(never)]
+    pub(crate) fn push_alarm(&mut self, (at, number): Moment, node: NodeId) {
+        assert!(node.0 < ALARM, "at most {ALARM} nodes have an inbox");
+        self.len += 1;
+        self.add_key(key(at, number, ALARM | node.0));
+    }
+
+    /// Removes the earliest entry if it is an alarm, and returns its node.
     #[inline(always)]
-    pub(crate) fn reserve(&mut self, at: Time) -> &mut Option<T> {
-        let number = self.number();
-        let slot = self.allocate(at, number);
-        &mut self.slab[slot]
+    pub(crate) fn pop_alarm(&mut self) -> Option<NodeId> {
+        let first = self.front.keys().first().copied().filter(|first| is_alarm(*first))?;
+        self.pop_key();
+        self.len -= 1;
+        Some(NodeId(slot_of(first) as u32))
+    }
+
+    /// Removes all alarms. Takes O(n) time, if there are any.
+    pub(crate) fn remove_alarms(&mut self) {
+        if self.len > self.len() {
+            self.len = self.len();
+            self.redistribute(self.events().collect());
+        }
     }
 
     /// Adds `event` at time `at` with a sequence number that was allocated earlier.
@@ -208,15 +233,21 @@ impl<T> Queue<T> {
         self.redistribute(self.keys().collect());
     }
 
-    /// Returns the time of the earliest event.
+    /// Returns the time of the earliest entry.
     pub fn next_at(&self) -> Option<Time> {
-        self.front.keys().first().map(|&it| time_of(it))
+        self.next_moment().map(|(at, _)| at)
     }
 
-    /// Returns the earliest event.
+    /// Returns the position of the earliest entry.
+    #[inline(always)]
+    pub(crate) fn next_moment(&self) -> Option<Moment> {
+        self.front.keys().first().map(|&first| (time_of(first), number_of(first)))
+    }
+
+    /// Returns the earliest entry, unless it is an alarm.
     #[inline]
     pub(crate) fn peek(&self) -> Option<&T> {
-        self.front.keys().first().map(|&it| self.event(it))
+        self.front.keys().first().filter(|first| !is_alarm(**first)).map(|&first| self.event(first))
     }
 
     /// Returns the slab index of any event for which `matches` is true. Takes O(n) time.
@@ -225,18 +256,11 @@ impl<T> Queue<T> {
         (start..self.slab.len()).chain(0..start).find(|&slot| self.slab[slot].as_ref().is_some_and(&matches))
     }
 
-    /// Removes the earliest event, and returns it with its time and sequence number.
+    /// Removes the earliest entry, which must not be an alarm, and returns it with its time and sequence number.
     #[inline(always)] // a call would copy the event once more
     pub fn pop(&mut self) -> Option<(Time, u64, T)> {
         let first = self.pop_key()?;
         Some((time_of(first), number_of(first), self.take(first)))
-    }
-
-    /// Moves the earliest event to the later time `at`, without copying it. Returns its sequence number.
-    pub(crate) fn postpone_first(&mut self, at: Time) -> u64 {
-        let first = self.pop_key().expect("there is an event");
-        self.add_key(key(at, number_of(first), slot_of(first) as u32));
-        number_of(first)
     }
 
     #[inline(always)]
@@ -251,7 +275,7 @@ impl<T> Queue<T> {
 
     /// Removes the event with the given sequence number, and returns it with its time. Takes O(n) time.
     pub fn remove(&mut self, number: u64) -> Option<(Time, T)> {
-        let matches = |key: &Key| number_of(*key) == number;
+        let matches = |key: &Key| number_of(*key) == number && !is_alarm(*key);
         if let Some(at) = self.front.keys().iter().position(matches) {
             let key = self.front.keys()[at];
             self.front.remove(at);
@@ -277,7 +301,9 @@ impl<T> Queue<T> {
             return;
         }
         let moved = |old: Key| match times.get(&number_of(old)) {
-            Some(&at) if applies(self.event(old)) => key(at, number_of(old), slot_of(old) as u32),
+            Some(&at) if !is_alarm(old) && applies(self.event(old)) => {
+                key(at, number_of(old), slot_of(old) as u32)
+            }
             _ => old,
         };
         self.redistribute(self.keys().map(moved).collect());
@@ -290,13 +316,13 @@ impl<T> Queue<T> {
 
     /// Returns the event with the given sequence number, and its time. Takes O(n) time.
     pub fn get(&self, number: u64) -> Option<(Time, &T)> {
-        let key = self.keys().find(|&it| number_of(it) == number)?;
+        let key = self.events().find(|&it| number_of(it) == number)?;
         Some((time_of(key), self.event(key)))
     }
 
     /// Returns a mutable reference to the event with the given sequence number. Takes O(n) time.
     pub fn get_mut(&mut self, number: u64) -> Option<&mut T> {
-        let key = self.keys().find(|&it| number_of(it) == number)?;
+        let key = self.events().find(|&it| number_of(it) == number)?;
         self.slab[slot_of(key)].as_mut()
     }
 
@@ -307,14 +333,14 @@ impl<T> Queue<T> {
 
     fn sorted(&self) -> impl Iterator<Item = (Time, u64, &T)> {
         let mut keys = Vec::with_capacity(self.len);
-        keys.extend(self.keys());
+        keys.extend(self.events());
         keys.sort_unstable();
         keys.into_iter().map(|it| (time_of(it), number_of(it), self.event(it)))
     }
 
     /// Returns the [`headroom`] of the slab.
     pub(crate) fn headroom(&mut self) -> usize {
-        let (len, capacity) = (self.len, self.slab.capacity());
+        let (len, capacity) = (self.len(), self.slab.capacity());
         headroom(len, capacity, &mut |more| {
             self.slab.try_reserve_exact((len + more).saturating_sub(self.slab.len())).is_ok()
         })
@@ -322,6 +348,11 @@ impl<T> Queue<T> {
 
     fn keys(&self) -> impl Iterator<Item = Key> {
         self.front.keys().iter().chain(self.buckets.iter().flatten()).copied()
+    }
+
+    /// Returns the keys that are not alarms.
+    fn events(&self) -> impl Iterator<Item = Key> {
+        self.keys().filter(|key| !is_alarm(*key))
     }
 
     fn event(&self, key: Key) -> &T {
@@ -387,7 +418,10 @@ impl<T> Queue<T> {
         self.front.clear();
         self.buckets.iter_mut().for_each(Vec::clear);
         self.filled = 0;
-        let least = keys.iter().copied().min().expect("the front is not empty");
+        let Some(least) = keys.iter().copied().min() else {
+            self.limit = Key::MAX;
+            return;
+        };
         (self.base, self.limit) = (least, least);
         self.front.add(least);
         keys.retain(|&key| key != least);
@@ -527,11 +561,14 @@ mod tests {
                 if push {
                     let at = now + (ahead >> (shift % 20));
                     plain.insert((at, queue.push(at, 0)));
-                } else if shift >= 20 && let Some((at, number)) = plain.pop_first() {
-                    now = at;
-                    let later = at + (ahead >> (2 * shift % 20));
-                    prop_assert_eq!(queue.postpone_first(later), number);
-                    plain.insert((later, number));
+                } else if shift == 29 && let Some(&(at, number)) = plain.first() {
+                    queue.push_alarm((at, number - 1), NodeId(7));
+                    queue.push_alarm((at + ahead, number), NodeId(8));
+                    prop_assert!(queue.peek().is_none());
+                    prop_assert_eq!(queue.pop_alarm(), Some(NodeId(7)));
+                    prop_assert_eq!(queue.in_order().len(), plain.len());
+                    queue.remove_alarms();
+                    prop_assert_eq!(queue.pop_alarm(), None);
                 } else {
                     let popped = queue.pop().map(|(at, number, _)| (at, number));
                     prop_assert_eq!(popped, plain.pop_first());

@@ -5,16 +5,18 @@ use std::cell::Cell;
 use std::hash::Hash;
 
 use super::calm::ends_calm;
-use super::port::{Port, is_out_of_band, size_of_message};
+use super::port::{Port, is_out_of_band};
+use super::queue::Moment;
 use super::transit::Route;
 use crate::error::Error;
 use crate::machine::timers::Due;
-use crate::network::transfer::Transit;
+use crate::network::transfer::{Transfer, Transit};
 use crate::recorders::fingerprint::HasherPair;
 use crate::recorders::states::Handled;
 use crate::recorders::timeline::RoleChanges;
 use crate::recorders::trace::{NO_NODE, RowKind};
 use crate::values::label::label;
+use crate::values::measure::{measure, size_of_message};
 use crate::world::{Core, Event, World};
 use crate::{Clock, Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
 
@@ -25,6 +27,8 @@ struct Run<'a, P: Protocol> {
     left: u64,
     events: &'a mut u64,
     proceed: &'a mut dyn FnMut(&World<P>) -> bool,
+    /// The position of the latest entry of the event queue that was executed.
+    latest: Moment,
 }
 
 impl<P: Protocol> World<P> {
@@ -37,14 +41,11 @@ impl<P: Protocol> World<P> {
     /// exceeded.
     pub fn step(&mut self) -> Result<bool, Error> {
         self.ensure_runnable()?;
+        self.set_all_alarms();
         while !self.only_background_remains()
-            && let Some(at) = self.core.queue.next_at()
+            && let Some(moment) = self.core.queue.next_moment()
         {
-            if self.enter_interface(at) {
-                continue;
-            }
-            let (at, number, event) = self.core.queue.pop().expect("there is a next event");
-            if self.execute(at, number, event)? {
+            if self.execute_next(moment)? {
                 return Ok(true);
             }
         }
@@ -87,10 +88,30 @@ impl<P: Protocol> World<P> {
     ) -> Result<bool, Error> {
         self.ensure_runnable()?;
         self.first_starts = None;
-        let mut run = Run { deadline, left: max_events, events, proceed: &mut proceed };
-        let is_calm = max_events > self.nodes.len() as u64 && self.is_calm();
-        if (is_calm && self.run_events::<true>(&mut run)?) || self.run_events::<false>(&mut run)? {
-            return Ok(true);
+        if self.core.links.network.interface.is_some() {
+            self.core.inboxes.cover(self.nodes.len());
+        }
+        let latest = (self.core.now, 0);
+        let mut run = Run { deadline, left: max_events, events, proceed: &mut proceed, latest };
+        let is_long = max_events > self.nodes.len() as u64; // enough to pay for a look at each node
+        let is_calm = is_long && self.begin_calm();
+        if is_calm {
+            let stopped = self.run_events::<true>(&mut run);
+            self.catch_up(&run, &stopped);
+            self.stop_looking_ahead();
+            if stopped? {
+                return Ok(true);
+            }
+        }
+        if !is_calm || self.core.queue.next_at().is_some_and(|at| at <= deadline) {
+            self.set_all_alarms();
+            let stopped = self.run_events::<false>(&mut run);
+            if is_long {
+                self.catch_up(&run, &stopped);
+            }
+            if stopped? {
+                return Ok(true);
+            }
         }
         if deadline < Time::MAX {
             self.core.now = self.core.now.max(deadline); // without a deadline, time stays at the last event
@@ -98,25 +119,40 @@ impl<P: Protocol> World<P> {
         Ok(false)
     }
 
+    /// Admits the letters that are due by the end of a run, so that readers and faults find them where they are.
+    fn catch_up(&mut self, run: &Run<'_, P>, stopped: &Result<bool, Error>) {
+        let deadline = (run.deadline, u64::MAX);
+        self.admit_all(match stopped {
+            Ok(false) => self.core.queue.next_moment().map_or(deadline, |next| next.min(deadline)),
+            _ => run.latest,
+        });
+    }
+
     /// Executes events until the deadline, and with `CALM` only while the world stays [calm](super::calm). Returns
     /// `true` if the caller has stopped it.
     #[inline(never)]
     fn run_events<const CALM: bool>(&mut self, run: &mut Run<'_, P>) -> Result<bool, Error> {
-        while let Some(at) = self.core.queue.next_at().filter(|at| *at <= run.deadline) {
-            let next = if CALM { self.core.queue.peek() } else { None };
-            let must_stop = match next {
-                Some(Event::Arrive { .. }) => false, // the most frequent event needs neither test
-                Some(event) if ends_calm(event) => true,
+        let mut widening = if CALM { self.core.node_load.next_widening(self.core.now) } else { Time::MAX };
+        while let Some(moment @ (at, _)) = self.core.queue.next_moment().filter(|(at, _)| *at <= run.deadline)
+        {
+            let must_stop = match self.core.queue.peek() {
+                None | Some(Event::Arrive { .. }) => false, // the most frequent entries need neither test
+                Some(event) if CALM && ends_calm(event) => true,
                 _ => run.deadline == Time::MAX && self.only_background_remains(),
             };
             if must_stop {
                 break;
             }
-            if !CALM && self.enter_interface(at) {
+            if CALM && at > widening {
+                // Each arrival is recorded in a bin of the width that its own time has.
+                self.admit_all((widening, u64::MAX));
+                widening = self.core.node_load.next_widening(widening + 1);
                 continue;
             }
-            let (at, number, event) = self.core.queue.pop().expect("there is a next event");
-            if self.execute_as::<CALM>(at, number, event)? {
+            run.latest = moment;
+            let is_step =
+                if CALM { self.execute_next_as::<true>(moment)? } else { self.execute_next(moment)? };
+            if is_step {
                 *run.events += 1;
                 run.left -= 1;
                 if run.left == 0 || !(run.proceed)(self) {
@@ -125,6 +161,27 @@ impl<P: Protocol> World<P> {
             }
         }
         Ok(false)
+    }
+
+    #[inline(never)]
+    fn execute_next(&mut self, moment: Moment) -> Result<bool, Error> {
+        self.execute_next_as::<false>(moment)
+    }
+
+    /// Executes the earliest entry of the event queue, which is at `moment`. Returns as [`execute`](Self::execute) does.
+    #[inline(always)]
+    fn execute_next_as<const CALM: bool>(&mut self, moment: Moment) -> Result<bool, Error> {
+        if let Some(node) = self.core.queue.pop_alarm() {
+            return self.on_alarm::<CALM>(node, moment);
+        }
+        let (at, number, event) = self.core.queue.pop().expect("there is a next event");
+        if CALM
+            && self.core.inboxes.looks_ahead_since.is_some()
+            && let Some(node) = event.node()
+        {
+            self.admit(node, moment); // earlier arrivals come first, in the processor and in the records
+        }
+        self.execute_as::<CALM>(at, number, event)
     }
 
     fn ensure_runnable(&self) -> Result<(), Error> {
@@ -143,13 +200,17 @@ impl<P: Protocol> World<P> {
     }
 
     #[inline(always)]
-    pub(super) fn begin_event(&mut self, at: Time, number: u64) {
+    pub(super) fn advance_to(&mut self, at: Time) {
         if at > self.core.now {
             self.core.now = at;
             self.at_this_instant = 0;
         }
-        self.core.cause = number;
-        self.core.lasted = 0;
+    }
+
+    #[inline(always)]
+    pub(super) fn begin_event(&mut self, at: Time, number: u64) {
+        self.advance_to(at);
+        (self.core.cause, self.core.lasted, self.core.digest) = (number, 0, None);
     }
 
     /// Advances time to an event, and routes it: to a node as the input of [a step](Self::dispatch_as), or to the engine.
@@ -162,16 +223,11 @@ impl<P: Protocol> World<P> {
     ) -> Result<bool, Error> {
         self.begin_event(at, number);
         match event {
-            // Inputs of nodes. Unless the world is calm, a fault may drop them, or a service time delay them.
-            Event::Arrive { from, to, msg, .. } if CALM && self.nodes[to.index()].is_up() => {
-                self.core.count_delivered(to);
-                self.dispatch_as::<CALM>(to, Input::Message(from, msg))?;
+            // Inputs of nodes. A fault may drop them, or a service time delay them.
+            Event::Arrive { from, to, msg, lasted } => {
+                self.arrive::<CALM>((from, to), from, msg, number, lasted)?
             }
-            Event::Arrive { from, to, msg, lasted } => self.arrive((from, to), from, msg, number, lasted)?,
-            Event::Local { from, to, msg } => match CALM {
-                true => self.dispatch_as::<CALM>(to, Input::Message(from, msg))?,
-                false => self.dispatch(to, Input::Message(from, msg))?,
-            },
+            Event::Local { from, to, msg } => self.step_as::<CALM>(to, Input::Message(from, msg))?,
             Event::Loopback { node, incarnation, msg } => {
                 if self.is_current(node, incarnation) {
                     self.dispatch(node, Input::Message(node, msg))?;
@@ -201,7 +257,7 @@ impl<P: Protocol> World<P> {
             }
             Event::Next { load, client } => match self.next_request(load, client) {
                 Some((op, call)) if CALM && self.nodes[client.index()].is_up() => {
-                    self.dispatch_as::<CALM>(client, Input::Call(op, call))?;
+                    self.serve::<CALM>(client, Input::Call(op, call), 0)?;
                 }
                 Some((op, call)) => self.deliver_call(client, op, call)?,
                 None => {}
@@ -209,15 +265,21 @@ impl<P: Protocol> World<P> {
             Event::CallTimeout(id) => return self.time_out_call(id),
             // Events of the network, the machines and the fault plan.
             Event::Transit { from, to, msg, transit } => {
-                return self.in_transit(number, (from, to), msg, transit);
+                return self.in_transit::<CALM>(number, (from, to), msg, transit);
             }
-            Event::Sync { node, boot } => self.synced(node, boot)?,
+            Event::Sync { node, boot } => self.synced(node, boot, CALM),
             Event::Wander { node, turn } => self.wander(node, turn),
             Event::Fault(fault) => self.apply_fault(&fault)?,
             Event::Step(step) => return self.take_step(*step),
         }
         self.core.cause = 0;
         Ok(true)
+    }
+
+    /// Takes [a step](Self::dispatch_as): in a calm stretch with a copy of that code, and otherwise by a call.
+    #[inline(always)]
+    pub(super) fn step_as<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        if CALM { self.dispatch_as::<true>(id, input) } else { self.dispatch(id, input) }
     }
 
     /// Takes [a step](Self::dispatch_as) in any world. All callers outside the calm loop share this copy.
@@ -251,7 +313,7 @@ impl<P: Protocol> World<P> {
         self.core.count_input::<CALM>(id, &input);
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
         (self.core.now, id).hash(&mut both);
-        hash_input(&input, &mut both);
+        self.core.hash_input(&input, &mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
         // 3. Call the handler, unless it runs outside the world. It sees only its node's clock and disk. The port
         // turns its messages and timers into later events, and holds back the outputs that follow an unsynced write.
@@ -266,7 +328,9 @@ impl<P: Protocol> World<P> {
         let (core, machine, writes) = (&mut self.core, &mut node.machine, Cell::new(0));
         let deferred = if let Some((_, deferred)) = &mut interruptible { Some(deferred) } else { None };
         let mut port = Port { id, core, machine, count, effects: 0, is_calm: CALM, deferred };
-        let counted = (CALM || (!may_crash && port.needs_no_undo())).then_some(&writes);
+        let only_counts =
+            if CALM { port.machine.only_counts_writes } else { !may_crash && port.needs_no_undo() };
+        let counted = only_counts.then_some(&writes);
         if may_crash && port.repeats_start() {
             // Its handler has already run.
         } else if const { P::ENVELOPES.is_some() } && port.core.joined.is_some() {
@@ -279,8 +343,7 @@ impl<P: Protocol> World<P> {
         }
         // 4. Start a sync for the new writes. Its end is a later event, which releases the held outputs. If a crash
         // may fall within the handler, its effects have only been collected so far.
-        let effects =
-            if may_crash { port.effects } else { port.end_handler::<CALM>(writes.get(), step.is_some()) };
+        let effects = if may_crash { port.effects } else { port.end_handler(writes.get(), step.is_some()) };
         let role = if self.core.trace.summary() { state.role_changes() } else { RoleChanges::AtStart };
         if may_crash && let Some((input, deferred)) = interruptible {
             self.end_deferred(id, &input, deferred);
@@ -348,13 +411,12 @@ impl<P: Protocol> World<P> {
                 self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
                 Ok(false)
             }
-            Due::Now if CALM => self.dispatch_as::<CALM>(node, Input::Timer(timer)).map(|()| true),
-            Due::Now => self.dispatch(node, Input::Timer(timer)).map(|()| true),
+            Due::Now => self.step_as::<CALM>(node, Input::Timer(timer)).map(|()| true),
         }
     }
 
-    /// Handles an input whose service time has passed.
-    #[inline(always)]
+    /// Handles an input that has waited in the event queue.
+    #[inline(never)]
     fn served(
         &mut self,
         number: u64,
@@ -369,7 +431,6 @@ impl<P: Protocol> World<P> {
             if in_processor {
                 self.core.node_load.leave_processor(node, self.core.now);
             }
-            self.restore_transfer_time(node, number);
             self.dispatch(node, input)?;
         } else {
             self.core.trace.steps.take_origin(number);
@@ -383,7 +444,7 @@ impl<P: Protocol> World<P> {
     }
 
     #[inline(always)] // a call would copy the message
-    pub(crate) fn arrive(
+    pub(crate) fn arrive<const CALM: bool>(
         &mut self,
         (sender, to): Route,
         from: NodeId,
@@ -391,16 +452,40 @@ impl<P: Protocol> World<P> {
         number: u64,
         lasted: Time,
     ) -> Result<(), Error> {
-        if self.core.is_cut_connection(from, to) && !is_out_of_band::<P>(&msg) {
-            let size = if self.core.links.network.needs_sizes() { size_of_message::<P>(&msg) } else { 0 };
-            self.arrive_over_cut(number, sender, msg, Transit::arrived(from, to, size, self.core.now));
-        } else if self.receive((sender, to), from, &msg, number, None) {
-            self.serve(to, Input::Message(sender, msg), lasted)?;
+        let network = &self.core.links.network;
+        let needs_size = if CALM { network.interface.is_some() } else { network.needs_sizes() };
+        let size = if needs_size { size_of_message::<P>(&msg) } else { 0 };
+        if !CALM && self.core.is_cut_connection(from, to) && !is_out_of_band::<P>(&msg) {
+            self.arrive_over_cut(
+                number,
+                sender,
+                msg,
+                Transit::arrived(from, to, size, Transfer::at(self.core.now)),
+            );
+        } else if self.receive_as::<CALM>((sender, to), from, &msg, number, size) {
+            self.serve::<CALM>(to, Input::Message(sender, msg), lasted)?;
         }
         Ok(())
     }
 
-    /// Records the arrival of a message, whose size in bytes may be known. Returns `false` if a fault drops it.
+    /// Like [`receive`](Self::receive). In a calm stretch, only a receiver that is down can drop a message.
+    #[inline(always)]
+    pub(super) fn receive_as<const CALM: bool>(
+        &mut self,
+        route @ (_, to): Route,
+        from: NodeId,
+        msg: &P::Msg,
+        number: u64,
+        size: u64,
+    ) -> bool {
+        if !(CALM && self.nodes[to.index()].is_up()) {
+            return self.receive(route, from, msg, number, size);
+        }
+        self.core.count_received(to, self.core.now, size);
+        true
+    }
+
+    /// Records the arrival of a message of `size` bytes. Returns `false` if a fault drops it.
     #[inline(never)]
     pub(super) fn receive(
         &mut self,
@@ -408,7 +493,7 @@ impl<P: Protocol> World<P> {
         from: NodeId,
         msg: &P::Msg,
         number: u64,
-        size: Option<u64>,
+        size: u64,
     ) -> bool {
         let receiver = &self.nodes[to.index()];
         let is_down = !receiver.takes_inputs();
@@ -434,12 +519,7 @@ impl<P: Protocol> World<P> {
             }
             return false;
         }
-        self.core.count_delivered(to);
-        if self.core.links.network.needs_sizes() {
-            let size = size.unwrap_or_else(|| size_of_message::<P>(msg));
-            let usage = self.core.node_load.usage(to, self.core.now);
-            usage.bytes_received = usage.bytes_received.saturating_add(size);
-        }
+        self.core.count_received(to, self.core.now, size);
         if self.core.trace.full() && !self.nodes[to.index()].machine.remote {
             self.core.row(RowKind::Deliver, to, sender, number, label(msg));
         }
@@ -454,18 +534,17 @@ impl<P: Protocol> World<P> {
     }
 
     /// Completes a disk sync, even if the process that requested it has crashed.
-    fn synced(&mut self, id: NodeId, boot: u32) -> Result<(), Error> {
+    fn synced(&mut self, id: NodeId, boot: u32, is_calm: bool) {
         if !self.nodes[id.index()].machine.disk.is_syncing(boot) {
-            return Ok(());
+            return;
         }
         self.core.count(id, |metrics| metrics.syncs += 1);
         self.core.record(RowKind::Sync, id, NO_NODE, 0, || "sync");
-        let mut port = self.port(id);
+        let mut port = Port { is_calm, ..self.port(id) };
         port.machine.disk.end_sync();
         port.core.note_synced(id, port.machine.disk.volatile());
         port.settle();
         self.check_released_responses(id);
-        Ok(())
     }
 
     /// Starts a node, or has it start when it resumes if it is paused. Returns `false` if it is already running
@@ -527,7 +606,7 @@ impl<P: Protocol> World<P> {
             self.core.count(node, |metrics| metrics.unheard += 1);
             return Ok(());
         }
-        self.serve(node, Input::Call(op, call), 0)
+        self.serve::<false>(node, Input::Call(op, call), 0)
     }
 
     #[cold]
@@ -561,7 +640,7 @@ impl<P: Protocol> World<P> {
     fn check_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
         self.at_this_instant += 1;
         let limits = self.core.limits;
-        let waiting = self.core.queue.len() as u64;
+        let waiting = self.waiting() as u64;
         if self.at_this_instant <= limits.instant && effects <= limits.effects && waiting <= limits.pending {
             return Ok(());
         }
@@ -582,7 +661,7 @@ impl<P: Protocol> World<P> {
         if effects > limits.effects {
             return budget("effects of one handler", limits.effects);
         }
-        if self.core.queue.len() as u64 > limits.pending {
+        if self.waiting() as u64 > limits.pending {
             return budget("pending events", limits.pending);
         }
         let events = std::mem::take(&mut self.at_this_instant);
@@ -592,9 +671,36 @@ impl<P: Protocol> World<P> {
 
 impl<P: Protocol> Core<P> {
     #[inline(always)]
-    fn count_delivered(&mut self, to: NodeId) {
+    pub(super) fn count_received(&mut self, to: NodeId, at: Time, size: u64) {
         self.count(to, |metrics| metrics.delivered += 1);
-        self.node_load.usage(to, self.now).received += 1;
+        let usage = self.node_load.usage(to, at);
+        usage.received += 1;
+        usage.bytes_received = usage.bytes_received.saturating_add(size);
+    }
+
+    /// Hashes an input, as its derived `Hash` does. Where interfaces need the size of each message, the digest from
+    /// that walk stands for the message. Inlined, it tests no kind that its caller knows.
+    #[inline(always)]
+    fn hash_input(&mut self, input: &Input<P>, hasher: &mut HasherPair) {
+        std::mem::discriminant(input).hash(hasher);
+        match input {
+            Input::Start => {}
+            Input::Message(from, msg) => {
+                from.hash(hasher);
+                match self
+                    .links
+                    .network
+                    .interface
+                    .and_then(|_| self.digest.take().or_else(|| measure::<P>(msg).1))
+                {
+                    Some(digest) => digest.hash(hasher),
+                    None => msg.hash(hasher),
+                }
+            }
+            Input::Timer(timer) => timer.hash(hasher),
+            Input::Call(op, call) => (op, call).hash(hasher),
+            Input::Down(node, incarnation) => (node, incarnation).hash(hasher),
+        }
     }
 
     /// Counts an input that a node is about to handle. A timer is counted and traced only now, because it can be
@@ -628,22 +734,6 @@ fn call_handler<P: Protocol>(state: &mut P, cx: &mut Cx<'_, P>, input: Input<P>)
         Input::Call(op, call) => state.on_call(cx, op, call),
         Input::Start => state.on_start(cx),
         Input::Down(node, incarnation) => state.on_down(cx, node, incarnation),
-    }
-}
-
-/// Does what the derived `Hash` does. Inlined, it tests no kind that its caller knows.
-#[inline(always)]
-fn hash_input<P: Protocol>(input: &Input<P>, hasher: &mut HasherPair) {
-    std::mem::discriminant(input).hash(hasher);
-    match input {
-        Input::Start => {}
-        Input::Message(from, msg) => {
-            from.hash(hasher);
-            msg.hash(hasher);
-        }
-        Input::Timer(timer) => timer.hash(hasher),
-        Input::Call(op, call) => (op, call).hash(hasher),
-        Input::Down(node, incarnation) => (node, incarnation).hash(hasher),
     }
 }
 

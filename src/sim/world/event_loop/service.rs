@@ -3,13 +3,16 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::port::is_out_of_band;
+use super::queue::Moment;
 use crate::error::Error;
 use crate::interface::joining::PartId;
 use crate::machine::backlog::{Job, Slowdown};
-use crate::machine::node::{Machine, Processor};
+use crate::machine::inbox::Letter;
+use crate::machine::node::Machine;
+use crate::network::transfer::{Transfer, Transit};
 use crate::random::distribution::Distribution;
 use crate::values::label::label;
-use crate::world::{Core, Event, World};
+use crate::world::{Core, World};
 use crate::{Input, NodeId, Protocol, Time};
 
 /// The number of further entries in a batch that cost as much as a message. docs/guide/simulator.md gives the source.
@@ -84,64 +87,92 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Queues an input for the node's processor, or handles it immediately if there is no service time or
-    /// backlog. For a message, `lasted` is the time from its first byte to its last.
-    #[inline(always)] // most nodes have no service time, and a call would copy the input
-    pub(super) fn serve(&mut self, id: NodeId, input: Input<P>, lasted: Time) -> Result<(), Error> {
+    /// Queues an input that has come by an event for the node's processor, or handles it immediately if there is no
+    /// service time or backlog. For a message, `lasted` is the time from its first byte to its last.
+    #[inline(always)] // most such nodes have no service time, and a call would copy the input
+    pub(super) fn serve<const CALM: bool>(
+        &mut self,
+        id: NodeId,
+        input: Input<P>,
+        lasted: Time,
+    ) -> Result<(), Error> {
         let processor = &self.nodes[id.index()].machine.processor;
         let may_wait = (self.service.is_some() && !self.core.is_free(id))
             || !self.core.rules_of(id, &self.services).is_empty()
             || processor.extra > 0
             || processor.free_at > self.core.now;
-        if may_wait && let Some(number) = self.occupy_processor(id, &input, lasted) {
-            let Machine { incarnation, processor: Processor { free_at, .. }, .. } =
-                self.nodes[id.index()].machine;
-            let event = Event::Served { node: id, incarnation, input, in_processor: true };
-            self.core.queue.push_numbered(free_at, number, event);
+        if may_wait && let Some(service) = self.service_if_waiting(id, &input) {
+            self.queue_input(id, input, lasted, service);
             return Ok(());
         }
         self.core.lasted = lasted;
-        self.dispatch(id, input)
+        self.step_as::<CALM>(id, input)
     }
 
-    /// Adds the service time of an input to the processor's backlog. Returns the number of the event at its end, or
-    /// `None` if the input need not wait.
+    /// Draws the service time of an input, as [`draw_service`] does. Returns `None` if the input need not wait.
     #[inline(never)]
-    fn occupy_processor(&mut self, id: NodeId, input: &Input<P>, lasted: Time) -> Option<u64> {
+    fn service_if_waiting(&mut self, id: NodeId, input: &Input<P>) -> Option<(Time, Time)> {
         if matches!(input, Input::Message(_, msg) if is_out_of_band::<P>(msg)) {
             return None;
         }
-        let now = self.core.now;
         let machine = &mut self.nodes[id.index()].machine;
-        let processor = &mut machine.processor;
-        let rules = self.core.rules_of(id, &self.services);
-        let is_free = self.core.is_free(id);
-        let best_match = if rules.is_empty() { None } else { best_match(rules, (id, is_free), input) };
-        let (work, service) = match best_match.or(self.service.as_ref().filter(|_| !is_free)) {
-            None => (0, processor.extra),
-            Some(service) => {
-                let work = with_entries(service.sample(&mut processor.rng), input);
-                (work, Slowdown { factor: processor.factor, extra: processor.extra }.duration(work))
-            }
-        };
-        if service == 0 && processor.free_at <= now || machine.remote {
-            return None;
-        }
-        processor.free_at = processor.free_at.max(now).saturating_add(service);
-        processor.accepted = processor.accepted.wrapping_add(service);
-        self.core.node_load.levels(id, now).in_processor += 1;
-        let number = self.core.queue.number();
+        let service @ (_, duration) =
+            draw_service(&self.core, (&self.service, &self.services), (id, machine), input);
+        ((duration > 0 || machine.processor.free_at > self.core.now) && !machine.remote).then_some(service)
+    }
+
+    #[inline(never)]
+    fn queue_input(&mut self, id: NodeId, input: Input<P>, lasted: Time, service: (Time, Time)) {
+        let (now, number) = (self.core.now, self.core.queue.number());
         if self.core.records_steps() {
             self.core.note_requeued(number);
         }
-        processor.backlog.push(now, Job { number, work, end: processor.free_at });
-        if lasted > 0 {
-            processor.lasted.push_back((number, lasted));
+        let passing = Transfer { first: now.saturating_sub(lasted), last: now };
+        let transit = Transit { digest: self.core.digest.take(), ..Transit::arrived(id, id, 0, passing) };
+        let slot = self.core.inboxes.letters.add(Letter { input, transit, transfer: 0 });
+        self.core.inboxes.cover(id.index() + 1);
+        self.add_job(id, (now, number), slot, service);
+        self.plan_alarm(id);
+    }
+
+    /// Queues a letter that has arrived at this moment for the node's processor.
+    #[inline(always)] // a part of `admit`
+    pub(super) fn serve_letter(&mut self, id: NodeId, arrival: Moment, slot: u32) {
+        let (machine, input) =
+            (&mut self.nodes[id.index()].machine, &self.core.inboxes.letters.get(slot).input);
+        let service = draw_service(&self.core, (&self.service, &self.services), (id, machine), input);
+        let service = if machine.remote { (0, 0) } else { service };
+        self.add_job(id, arrival, slot, service);
+    }
+
+    #[inline(always)]
+    fn add_job(&mut self, id: NodeId, (at, number): Moment, slot: u32, (work, duration): (Time, Time)) {
+        let processor = &mut self.nodes[id.index()].machine.processor;
+        let end = processor.free_at.max(at).saturating_add(duration);
+        (processor.free_at, processor.accepted) = (end, processor.accepted.wrapping_add(duration));
+        self.core.node_load.levels(id, at).in_processor += 1;
+        self.core.inboxes.of_nodes[id.index()].jobs.push_back((Job { number, work, end }, slot));
+        if self.core.joined().is_some() && end > at {
+            self.log_letter(id, slot);
         }
-        if self.core.joined().is_some() {
-            self.log_wait(id, input);
-        }
-        Some(number)
+    }
+
+    #[inline(never)]
+    fn log_letter(&mut self, id: NodeId, slot: u32) {
+        let letters = std::mem::take(&mut self.core.inboxes.letters);
+        self.log_wait(id, &letters.get(slot).input);
+        self.core.inboxes.letters = letters;
+    }
+
+    /// Returns a time that no service of a node is shorter than.
+    pub(super) fn shortest_service(&self, id: NodeId) -> Time {
+        let is_free = self.core.is_free(id);
+        let applies = |rule: &&Service| rule.node.map_or(!is_free, |named| named == id);
+        let rules = self.core.rules_of(id, &self.services).iter().filter(applies);
+        let default = self.service.as_ref().filter(|_| !is_free).map_or(0, Distribution::lower_bound);
+        let default = rules.clone().all(|rule| rule.kind.is_some()).then_some(default);
+        let work = rules.map(|rule| rule.takes.lower_bound()).chain(default).min();
+        self.nodes[id.index()].machine.processor.slowdown().duration(work.unwrap_or(0))
     }
 
     /// Changes the speed of a node's processor, also for the inputs in its queue.
@@ -149,22 +180,38 @@ impl<P: Protocol> World<P> {
         let has_workers = self.nodes[node.index()].spawned.has_workers();
         let processor = &mut self.nodes[node.index()].machine.processor;
         processor.extra_work = if has_workers { std::mem::take(&mut new.extra) } else { 0 };
-        let old = Slowdown { factor: processor.factor, extra: processor.extra };
+        let old = processor.slowdown();
         (processor.factor, processor.extra) = (new.factor, new.extra);
-        let ends = processor.backlog.change_speed(self.core.now, old, new);
-        processor.free_at = ends.values().next_back().copied().unwrap_or(processor.free_at);
-        self.core.queue.reschedule(&ends, |_| true);
+        let Some(inbox) = self.core.inboxes.of_nodes.get_mut(node.index()) else { return };
+        let ends = new.replace(old, inbox.jobs.iter_mut().map(|(job, _)| job), self.core.now);
+        processor.free_at = ends.values().max().copied().unwrap_or(processor.free_at);
+        self.plan_alarm(node);
     }
 
-    /// Restores the transfer time of the message whose service ends with event `number`, for cut-through
-    /// forwarding.
-    pub(super) fn restore_transfer_time(&mut self, node: NodeId, number: u64) {
-        let waiting = &mut self.nodes[node.index()].machine.processor.lasted;
-        while let Some(&(of, lasted)) = waiting.front().filter(|(of, _)| *of <= number) {
-            waiting.pop_front();
-            self.core.lasted = if of == number { lasted } else { 0 };
+    /// Discards the inputs in the queue of a processor, after a crash.
+    pub(crate) fn clear_processor(&mut self, node: NodeId) {
+        let Core { inboxes, trace, .. } = &mut self.core;
+        let Some(inbox) = inboxes.of_nodes.get_mut(node.index()) else { return };
+        for (job, slot) in inbox.jobs.drain(..) {
+            inboxes.letters.take(slot);
+            trace.steps.take_origin(job.number);
         }
     }
+}
+
+/// Draws the service time of an input from the world's default and rules: at full speed, and at the node's speed.
+#[inline(always)]
+fn draw_service<P: Protocol>(
+    core: &Core<P>,
+    (default, rules): (&Option<Distribution>, &[Service]),
+    (id, machine): (NodeId, &mut Machine<P>),
+    input: &Input<P>,
+) -> (Time, Time) {
+    let (rules, is_free) = (core.rules_of(id, rules), core.is_free(id));
+    let best_match = if rules.is_empty() { None } else { best_match(rules, (id, is_free), input) };
+    let service = best_match.or(default.as_ref().filter(|_| !is_free));
+    let work = service.map_or(0, |service| with_entries(service.sample(&mut machine.processor.rng), input));
+    (work, machine.processor.slowdown().duration(work))
 }
 
 impl<P: Protocol> Core<P> {
@@ -185,12 +232,16 @@ impl<P: Protocol> Core<P> {
 }
 
 /// Returns the service time of an input, if that of a message with at most one entry is `work`.
+#[inline(always)]
 fn with_entries<P: Protocol>(work: Time, input: &Input<P>) -> Time {
     let Input::Message(_, msg) = input else { return work };
-    let further = P::entries(msg).saturating_sub(1) as u64;
-    work.saturating_add(work.saturating_mul(further) / ENTRIES_PER_MESSAGE)
+    match P::entries(msg) as u64 {
+        0 | 1 => work,
+        entries => work.saturating_add(work.saturating_mul(entries - 1) / ENTRIES_PER_MESSAGE),
+    }
 }
 
+#[inline(never)]
 fn best_match<'a, P: Protocol>(
     services: &'a [Service],
     (node, is_free): (NodeId, bool),

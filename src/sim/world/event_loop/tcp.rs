@@ -84,12 +84,18 @@ impl<P: Protocol> Core<P> {
         self.tcp.connects(from, to)
             && P::is_background_message(msg)
             && P::retransmission_timeouts(msg).is_none()
-            && self.transits.is_retransmitting(from, to)
+            && self.retransmitted().any(|ends| [(from, to), (to, from)].contains(&ends))
+    }
+
+    /// Returns the sender and the receiver of each message that was lost and is sent again.
+    pub(super) fn retransmitted(&self) -> impl Iterator<Item = (NodeId, NodeId)> {
+        let transits = (!self.tcp.backlogs.is_empty()).then(|| self.all_transits()).into_iter().flatten();
+        transits.filter(|transit| transit.retransmissions > 0).map(|transit| (transit.from, transit.to))
     }
 
     /// Returns `true` if a message waits for the repair of its link, which a run without a deadline does not await.
     pub(super) fn waits_for_repair(&self, transit: u32) -> bool {
-        let Transit { from, to, retransmissions, .. } = self.transits.get(transit);
+        let Transit { from, to, retransmissions, .. } = *self.transits.get(transit);
         retransmissions > 0 && self.links.blocked(from, to)
     }
 }

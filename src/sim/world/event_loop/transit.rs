@@ -2,7 +2,8 @@
 //! interface.
 //!
 //! Each hop is a FIFO queue that a message joins when its first byte arrives, so no message waits for one
-//! that has not arrived yet. A message passes an idle hop without an extra event.
+//! that has not arrived yet. A message passes an idle hop without an extra event, and the receiver's interface
+//! in its [inbox](super::arrivals).
 use super::tcp::Loss;
 use crate::machine::node::Machine;
 use crate::network::links::Fate;
@@ -10,7 +11,7 @@ use crate::network::transfer::{Stage, Transfer, Transit, transfer_time};
 use crate::recorders::trace::RowKind;
 use crate::values::label::label;
 use crate::world::{Core, Event, World};
-use crate::{Input, NodeId, Protocol, Time};
+use crate::{Input, NodeId, Protocol};
 
 /// The claimed sender and the receiver of a message.
 pub(crate) type Route = (NodeId, NodeId);
@@ -18,22 +19,28 @@ pub(crate) type Route = (NodeId, NodeId);
 impl<P: Protocol> Core<P> {
     /// Returns the speed of a node's interface, in bytes per second, if it is limited.
     #[inline]
-    fn interface_of(&self, node: NodeId) -> Option<u64> {
+    pub(super) fn interface_of(&self, node: NodeId) -> Option<u64> {
         self.links
             .network
             .interface
             .filter(|_| !self.is_free(node) || self.limited.get(node.index()) == Some(&true))
     }
 
-    /// Starts the transfer of a message of `size` bytes from `from`. Used if the network has shared bandwidth,
+    /// Returns the state of each message that has one.
+    pub(super) fn all_transits(&self) -> impl Iterator<Item = &Transit> {
+        let travelling = self.inboxes.of_nodes.iter().flat_map(|inbox| &inbox.travelling);
+        self.transits.iter().chain(travelling.map(|next| &self.inboxes.letters.get(next.0.slot).transit))
+    }
+
+    /// Starts the transfer of a message with this size and digest from `from`. Used if the network has shared bandwidth,
     /// the sender is spoofed, or the nodes use TCP.
     #[inline(always)] // a call would copy the message
-    pub(super) fn start_transfer(
+    pub(super) fn start_transfer<const CALM: bool>(
         &mut self,
         (sender, to): Route,
         from: NodeId,
         msg: P::Msg,
-        size: u64,
+        (size, digest): (u64, Option<u64>),
         mut left: Transfer,
         machine: &mut Machine<P>,
     ) {
@@ -42,7 +49,9 @@ impl<P: Protocol> Core<P> {
             machine.interface.latest_handler = self.metrics.events;
         }
         let number = self.queue.number();
-        self.record(RowKind::Send, sender, to, number, || label(&msg));
+        if !CALM {
+            self.record(RowKind::Send, sender, to, number, || label(&msg));
+        }
         let transit = Transit {
             from,
             to,
@@ -52,11 +61,14 @@ impl<P: Protocol> Core<P> {
             left_at: left.last,
             torn: false,
             retransmissions: 0,
-            is_measured: true,
+            digest,
         };
-        let waits = left.first > self.now && self.links.network.backbone_between(from, to).is_some();
-        let hop =
-            if waits { Some((number, transit)) } else { self.send_over_link(number, sender, &msg, transit) };
+        let waits = !CALM && left.first > self.now && self.links.network.backbone_between(from, to).is_some();
+        let hop = if waits {
+            Some((number, transit))
+        } else {
+            self.send_over_link::<CALM>(number, sender, &msg, transit)
+        };
         if let Some((number, transit)) = hop {
             self.schedule_hop(number, sender, msg, transit);
         }
@@ -64,17 +76,16 @@ impl<P: Protocol> Core<P> {
 
     /// Sends a message that has waited at its sender's interface.
     #[inline(never)]
-    fn leave_interface(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: u32) {
-        let transit = self.transits.take(transit);
-        if let Some((number, transit)) = self.send_over_link(number, sender, &msg, transit) {
-            self.schedule_hop(number, sender, msg, transit);
+    fn leave_interface(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        if let Some((number, transit)) = self.send_over_link::<false>(number, sender, &msg, transit) {
+            self.schedule_later_hop(number, sender, msg, transit);
         }
     }
 
     /// Sends a message over its link, once it has started to leave the sender's interface. Returns the number and
     /// the record of the hop that the caller must schedule, unless the message is dropped.
     #[inline(always)]
-    fn send_over_link(
+    fn send_over_link<const CALM: bool>(
         &mut self,
         number: u64,
         sender: NodeId,
@@ -86,16 +97,18 @@ impl<P: Protocol> Core<P> {
             Some(_) => Stage::Reaches,
             None => Stage::Whole,
         };
-        let is_dropped = self.is_needless_probe(from, to, msg);
-        let fate = if is_dropped { Fate::Lost } else { self.links.send(transit.passing, from, to, size) };
+        let is_dropped = !CALM && self.is_needless_probe(from, to, msg);
+        let fate =
+            if is_dropped { Fate::Lost } else { self.links.send_as::<CALM>(transit.passing, from, to, size) };
         let (counter, why): Loss = match fate {
             Fate::Arrives(passing) => return Some((number, Transit { passing, stage, ..transit })),
+            _ if CALM => unreachable!("a calm link delivers each message once"),
             Fate::Twice(passing, again) => {
                 self.count(from, |metrics| metrics.duplicated += 1);
                 let copy = self.queue.number();
                 self.record_payload(copy, msg);
                 self.record(RowKind::Duplicate, sender, to, copy, || label(msg));
-                self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
+                self.schedule_later_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
                 return Some((copy, Transit { passing: again, stage, ..transit }));
             }
             Fate::Cut => (|metrics| &mut metrics.cut, "cut"),
@@ -116,10 +129,19 @@ impl<P: Protocol> Core<P> {
         self.tcp.connects(from, to) && self.links.blocked(from, to)
     }
 
-    /// Schedules the next event of a message: at its first byte for an intermediate hop, and at its last byte
-    /// for delivery.
+    /// Like [`schedule_hop`](Self::schedule_hop), for all callers but that of a new message.
+    #[inline(never)]
+    fn schedule_later_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        self.schedule_hop(number, sender, msg, transit);
+    }
+
+    /// Puts a message into its receiver's inbox, or schedules its next event: at its first byte for an intermediate
+    /// hop, and at its last byte for delivery.
     #[inline(always)] // a call would copy the message
     fn schedule_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        if transit.stage == Stage::Reaches {
+            return self.post_letter(number, sender, msg, transit);
+        }
         let Transfer { first, last } = transit.passing;
         if transit.stage == Stage::Whole
             && transit.left_at <= self.now
@@ -139,60 +161,49 @@ impl<P: Protocol> Core<P> {
 }
 
 impl<P: Protocol> World<P> {
-    /// If the next event, at time `at`, is the first byte of a message at its receiver's interface, queues the
-    /// message there. Returns `true` if that has postponed the event to the last byte. Call it before each pop.
-    #[inline(always)]
-    pub(super) fn enter_interface(&mut self, at: Time) -> bool {
-        let Some(rate) = self.core.links.network.interface else { return false };
-        let Some(&Event::Transit { transit, .. }) = self.core.queue.peek() else { return false };
-        let transit = self.core.transits.get_mut(transit);
-        if transit.stage != Stage::Reaches || transit.torn {
-            return false;
-        }
-        let interface = &mut self.nodes[transit.to.index()].machine.interface;
-        transit.passing = interface.receive(transit.passing, transfer_time(transit.size, rate));
-        transit.stage = Stage::Whole;
-        if transit.passing.last <= at.max(self.core.now) {
-            return false;
-        }
-        let number = self.core.queue.postpone_first(transit.passing.last);
-        self.begin_event(at, number);
-        true
-    }
-
     /// Drops a message of TCP whose link was cut while it was in flight, unless it is sent again.
     #[cold]
     pub(super) fn arrive_over_cut(&mut self, number: u64, sender: NodeId, msg: P::Msg, lost: Transit) {
         match self.core.retransmission(&msg, lost, (|metrics| &mut metrics.cut, "cut")) {
-            Some(again) => self.core.schedule_hop(number, sender, msg, again),
-            None => _ = self.receive((sender, lost.to), lost.from, &msg, number, None),
+            Some(again) => self.core.schedule_later_hop(number, sender, msg, again),
+            None => _ = self.receive((sender, lost.to), lost.from, &msg, number, lost.size),
         }
     }
 
     /// Handles a message that has reached its next hop. Returns `true` if it reached its receiver or was lost
     /// because its sender lost power, and `false` if it has further hops to pass or was dropped on the link.
     #[inline(always)] // a call would copy the message
-    pub(super) fn in_transit(
+    pub(super) fn in_transit<const CALM: bool>(
         &mut self,
         number: u64,
         (sender, to): Route,
         msg: P::Msg,
-        transit: u32,
+        slot: u32,
     ) -> Result<bool, crate::Error> {
-        let Transit { from, stage, size, passing, torn, is_measured, .. } =
-            *self.core.transits.get_mut(transit);
-        if stage == Stage::Waits && !torn {
-            self.core.leave_interface(number, sender, msg, transit);
-            return Ok(false);
-        }
-        let arrived = self.core.transits.take(transit);
-        if torn {
-            self.core.count(from, |metrics| metrics.lost += 1);
-            self.core.record(RowKind::Drop, to, sender, number, || "cut short");
-        } else if self.core.is_cut_connection(from, to) {
-            self.arrive_over_cut(number, sender, msg, arrived);
-        } else if self.receive((sender, to), from, &msg, number, is_measured.then_some(size)) {
-            self.serve(to, Input::Message(sender, msg), passing.duration())?;
+        let transit @ Transit { from, .. } = self.core.transits.take(slot);
+        match transit.stage {
+            _ if transit.torn => {
+                self.core.count(from, |metrics| metrics.lost += 1);
+                self.core.record(RowKind::Drop, to, sender, number, || "cut short");
+            }
+            Stage::Waits => {
+                self.core.leave_interface(number, sender, msg, transit);
+                return Ok(false);
+            }
+            // It was taken from its inbox, or saved before there were inboxes.
+            Stage::Reaches => {
+                self.core.schedule_later_hop(number, sender, msg, transit);
+                return Ok(false);
+            }
+            Stage::Whole if !CALM && self.core.is_cut_connection(from, to) => {
+                self.arrive_over_cut(number, sender, msg, transit);
+            }
+            Stage::Whole => {
+                if self.receive_as::<CALM>((sender, to), from, &msg, number, transit.size) {
+                    self.core.digest = transit.digest;
+                    self.serve::<CALM>(to, Input::Message(sender, msg), transit.passing.duration())?;
+                }
+            }
         }
         Ok(true)
     }

@@ -85,7 +85,7 @@ impl<P: Protocol> World<P> {
         let machine = &mut self.nodes[from.index()].machine;
         core.cause = cause;
         match delivery {
-            Delivery::Network(at) => core.transmit(from, to, msg, Transfer::at(at), machine, count),
+            Delivery::Network(at) => core.transmit::<false>(from, to, msg, Transfer::at(at), machine, count),
             Delivery::Direct(at) if from == to => {
                 core.queue.push(at, Event::Loopback { node: to, incarnation: machine.incarnation, msg });
             }

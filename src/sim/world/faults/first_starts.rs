@@ -228,7 +228,7 @@ impl<P: Protocol> Core<P> {
         }
         self.shortest_timer = before.shortest_timer;
         (self.payloads, self.states) = (before.payloads, before.states);
-        (self.transits, self.watchers) = (before.transits, before.watchers);
+        (self.transits, self.inboxes, self.watchers) = (before.transits, before.inboxes, before.watchers);
         self.metrics = Metrics { calls: self.metrics.calls, ..before.metrics };
         if let (Some(joined), Some(before)) = (&mut self.joined, before.joined) {
             for (part, before) in joined.parts.iter_mut().zip(before.parts) {
@@ -238,6 +238,7 @@ impl<P: Protocol> Core<P> {
         }
         let (first, mut scheduled) = (before.queue.next_number(), SortedMap::new());
         let mut later = replace(&mut self.queue, before.queue);
+        later.remove_alarms();
         while let Some((at, number, event)) = later.pop() {
             if number >= first && matches!(event, Event::Call { .. } | Event::Next { .. } | Event::Fault(_)) {
                 scheduled.insert(number, (at, event));

@@ -145,7 +145,7 @@ impl<P: Protocol> World<P> {
         }
         let (has_step, mut port) = (self.core.records_steps(), self.port(id));
         deferred.into_iter().for_each(|one| port.execute(one));
-        port.end_handler::<false>(0, has_step);
+        port.end_handler(0, has_step);
     }
 
     /// Takes the interruption of a counterexample's step. Its next step is the crash.

@@ -299,13 +299,7 @@ impl<P: Protocol> World<P> {
     }
 
     fn crash(&mut self, id: NodeId, torn: bool, corrupt: bool, wipe: bool) -> Result<(), Error> {
-        let last = self.nodes[id.index()].machine.interface.committed_until.max(self.core.now);
-        for to in self.core.transits.tear(id, last) {
-            let free_at = self.core.transits.received_until(to).max(self.core.now);
-            let interface = &mut self.nodes[to.index()].machine.interface;
-            interface.receives_until = interface.receives_until.min(free_at);
-        }
-        self.nodes[id.index()].machine.interface.sends_until = last;
+        self.tear_messages(id);
         self.nodes[id.index()].machine.killed = false;
         let crash = if wipe { Crash::Wipe } else { Crash::PowerLoss { torn, corrupt } };
         let node = &self.nodes[id.index()];
@@ -357,6 +351,7 @@ impl<P: Protocol> World<P> {
         let ran = node.go_down(self.core.now);
         self.core.note_crash(id, node.machine.disk.volatile());
         *self.core.node_load.levels(id, self.core.now) = Levels::default();
+        self.clear_processor(id);
         if !was_down {
             self.remote_roles.remove(&id);
             self.notify_watchers(id);

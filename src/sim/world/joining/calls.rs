@@ -284,7 +284,7 @@ impl<P: Protocol> Core<P> {
                     Envelope::Result { id, outcome: P::outcome(reply), value: P::result(call, reply) };
                 self.mark(MarkKind::Returns, &[op.0]);
                 self.record(RowKind::Remark, node, caller, op.0, || "returned");
-                self.transmit(
+                self.transmit::<false>(
                     node,
                     caller,
                     (envelopes::<P>().seal)(result),

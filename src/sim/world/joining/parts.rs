@@ -92,28 +92,6 @@ pub(crate) struct Handling {
 }
 
 impl<P: Protocol> Joined<P> {
-    /// Returns `true` if no part has service times.
-    pub fn is_calm(&self) -> bool {
-        // The calm loop shares the code that translates ids, routes calls and records them.
-        let Self { parts, members: _, local_ops: _, open: _, calls: _, held_since: _, handling: _ } = self;
-        parts.iter().all(|part| {
-            let WorldPart {
-                services,
-                disk: _, // tested with each machine
-                name: _,
-                nodes: _,
-                history: _,
-                origins: _,
-                entries: _,
-                turn: _,
-                timeout: _,
-                metrics: _,
-                request_log: _,
-            } = part;
-            services.is_empty()
-        })
-    }
-
     pub fn part_of(&self, node: NodeId) -> &WorldPart<P> {
         &self.parts[self.members[node.index()].part as usize]
     }

@@ -1,7 +1,7 @@
 //! Records the details that pictures need: the contents of messages, and the states of nodes.
 use crate::recorders::payloads::Payloads;
 use crate::recorders::states::{Handled, StateRecorder, States, TracedState};
-use crate::world::event_loop::port::serialized_size;
+use crate::values::measure::serialized_size;
 use crate::world::{Core, World};
 use crate::{NodeId, Protocol};
 
