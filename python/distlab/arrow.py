@@ -6,7 +6,7 @@ would be a dependency many times the size of this package, and the Arrow crates 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from types import MappingProxyType
@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from . import _core
 from .errors import ParameterError, ParameterTypeError
-from .frames import alike, whole_type
+from .frames import Coded, alike, whole_type
 
 __all__ = ["Coded", "stream"]
 
@@ -30,14 +30,6 @@ TYPES: Mapping[str | None, str] = MappingProxyType(dict(zip("cCsSiIlLefgb", _NUM
 FORMATS: Mapping[str, str] = MappingProxyType({name: it for it, name in TYPES.items() if it})
 TEXT = ("u", "U")
 """The Arrow format strings for text with 32-bit and 64-bit offsets."""
-
-
-@dataclass(frozen=True)
-class Coded:
-    """A dictionary-encoded column: ``codes`` are indexes into the distinct ``words``. One out of range means null."""
-
-    codes: NDArray[Any]
-    words: Sequence[Any]
 
 
 @dataclass(frozen=True)

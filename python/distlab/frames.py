@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, ClassVar, Self
 
 import numpy as np
@@ -12,12 +13,28 @@ from numpy.typing import NDArray
 
 from . import units
 from ._compat._saved import Savable
+from ._support._exports import reserving
+from ._support._extras import optional
 from ._support._tables import explanation, html_of
 
 __all__ = ["Columns", "alike"]
 
 TABLES = ("kinds", "labels", "names")
 """The entries of a trace's columns that are lookup tables, and not one value per row."""
+
+_CELL_BYTES = 48
+"""The memory for each cell of a data frame, with the copies that pandas makes while it builds one."""
+
+_TEXT_BYTES = 200
+"""The most text that a row is assumed to have. One long word says little about the others."""
+
+
+@dataclass(frozen=True)
+class Coded:
+    """A dictionary-encoded column: ``codes`` are indexes into the distinct ``words``. One out of range means null."""
+
+    codes: NDArray[Any]
+    words: Sequence[Any]
 
 
 def alike(values: Iterable[Any]) -> list[Any]:
@@ -61,6 +78,21 @@ def wide_array(values: Sequence[Any]) -> NDArray[Any]:
     """Return ``np.array(values)``, but with 64-bit signed integers even where numpy's default integer has 32 bits."""
     found = np.array(values)
     return found.astype(np.int64, copy=False) if found.dtype.kind == "i" else found
+
+
+def data_frame(columns: Mapping[str, Any], rows: int, task: str) -> Any:
+    """Return a pandas data frame of arrays, lists and ``Coded`` columns. It shares no array with them."""
+    pandas = optional("pandas", "lab")
+
+    def series(column: Coded) -> Any:
+        words = pandas.Series([*map(str, column.words), None]).array
+        return words.take(np.minimum(column.codes.astype(np.int64), len(column.words)))
+
+    coded = [column for column in columns.values() if isinstance(column, Coded)]
+    longest = sum(max(map(len, column.words), default=0) for column in coded)
+    with reserving(rows * (_CELL_BYTES * len(columns) + min(longest, _TEXT_BYTES)), task):
+        table = {name: series(column) if isinstance(column, Coded) else column for name, column in columns.items()}
+        return pandas.DataFrame(table)
 
 
 def _is_exact(number: int) -> bool:

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Collection, Iterable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from .. import _core
+from .._support._exports import json_lines, json_scalars
 from . import _history_text as texts
-from ._history_columns import OPTIONAL, _listed
 
 
-def lines(table: Mapping[str, Any], operations: Iterable[NamedTuple], *, skip: Collection[str]) -> str:
-    """Return a line of JSON for each operation, with the optional columns of ``table`` that are not in ``skip``."""
-    more = {name: _listed(table[name]) for name in OPTIONAL if name in table and name not in skip}
-    found = []
-    for number, op in enumerate(operations):
-        row = {name: _json(value) for name, value in op._asdict().items()}
-        row.update((name, _json(column[number])) for name, column in more.items())
-        found.append(json.dumps(row, ensure_ascii=False) + "\n")
-    return "".join(found)
+def lines(cells: Mapping[str, list[Any]]) -> str:
+    """Return a line of JSON for each operation, given the values of each field."""
+    return json_lines({name: _json_texts(values) for name, values in cells.items()})
+
+
+def _json_texts(values: list[Any]) -> list[str]:
+    """Return the JSON of each value."""
+    types = set(map(type, values))
+    if not types <= {type(None), bool, int, float, str}:
+        return list(map(json.JSONEncoder(ensure_ascii=False).encode, map(_json, values)))
+    if float in types:
+        values = [_json(value) if type(value) is float and not math.isfinite(value) else value for value in values]
+    return json_scalars(values, ensure_ascii=False)
 
 
 def columns(text: str) -> dict[str, list[Any]] | None:

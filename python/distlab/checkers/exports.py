@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+from numpy.typing import NDArray
 
-from .._compat._saved import written
+from .._support._exports import batches, exported, json_scalars, reserve
 from .causality import Causality
 
 if TYPE_CHECKING:
@@ -21,6 +22,14 @@ __all__ = ["perfetto", "shiviz"]
 
 SHIVIZ_PARSER = r"(?<time>\S+) (?<kind>\S+) (?<event>.*)\n(?<host>\S+) (?<clock>{.*})"
 """The regular expression with which ShiViz parses an event. It is the first line of the log."""
+
+_TASK = "exporting the trace"
+
+_ORDER_BYTES = 150
+"""The memory for each row of a trace while its causal order is computed."""
+
+_CLOCK_BYTES = 64
+"""The memory for each entry of a vector clock, as a number and as text."""
 
 _BREAKS = re.compile("[\n\r\u2028\u2029]")
 """The line terminators of JavaScript's regular expressions."""
@@ -74,18 +83,33 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
     0.000000000 start start
     n0 {"n0": 1}
     """
-    order = Causality._unchecked(trace._checked("the exported events", "full"))
-    hosts = _hosts(order.nodes)
-    rows = np.flatnonzero(order.position)
-    columns, lines = trace.columns, [SHIVIZ_PARSER, ""]
-    # Work in batches, because the vector clocks of a long trace with many nodes would need too much memory.
-    for batch in np.array_split(rows, max(1, len(rows) * len(hosts) // 2**22)):
-        for row, vector in zip(batch.tolist(), order.vector_clocks(batch).tolist(), strict=True):
-            kind, label = columns["kinds"][columns["kind"][row]], columns["labels"][columns["label"][row]]
-            clock = {host: count for host, count in zip(hosts, vector, strict=True) if count}
-            lines.append(f"{columns['time'][row]:.9f} {kind} {_BREAKS.sub(_escaped, label)}")
-            lines.append(f"{hosts[order.node[row]]} {json.dumps(clock)}")
-    return written("\n".join(lines) + "\n", path)
+    return exported(_shiviz_lines(trace, _order_of(trace)), path, _TASK)
+
+
+def _order_of(trace: Trace) -> Causality:
+    """Check a trace for an export, and return its causal order."""
+    reserve(_ORDER_BYTES * len(trace), _TASK)
+    return Causality._unchecked(trace._checked("the exported events", "full"))
+
+
+def _shiviz_lines(trace: Trace, order: Causality) -> Iterator[str]:
+    """Yield the lines of a log for ShiViz, many at a time."""
+    yield f"{SHIVIZ_PARSER}\n\n"
+    columns, hosts = trace.columns, _hosts(order.nodes)
+    kinds, labels = columns["kinds"], [_BREAKS.sub(_escaped, label) for label in columns["labels"]]
+    keys, rows = json_scalars(hosts), np.flatnonzero(order.position)
+    # Each call for vector clocks passes over the earlier rows, so it gets as many as fit into a bounded memory.
+    for chunk in np.array_split(rows, max(1, len(rows) * len(hosts) // 2**22)):
+        reserve(16 * len(chunk) * len(hosts), _TASK)
+        clocks = order.vector_clocks(chunk)
+        for part in batches(len(chunk), _TASK):
+            reserve(_CLOCK_BYTES * clocks[part].size, _TASK)
+            cells = (np.asarray(columns[name])[chunk[part]].tolist() for name in ("time", "kind", "label", "node"))
+            lines = []
+            for time, kind, label, node, vector in zip(*cells, clocks[part].tolist(), strict=True):
+                clock = ", ".join([f"{key}: {count}" for key, count in zip(keys, vector, strict=True) if count])
+                lines.append(f"{time:.9f} {kinds[kind]} {labels[label]}\n{hosts[node]} {{{clock}}}\n")
+            yield "".join(lines)
 
 
 def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
@@ -115,69 +139,96 @@ def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
     >>> sum(it["ph"] == "s" for it in events) == sum(it["ph"] == "f" for it in events) > 0
     True
     """
-    trace._checked("the exported events", "full")
-    events = [*_tracks(trace), *_rows(trace), *_spans(trace)]
-    return written(json.dumps({"traceEvents": events, "displayTimeUnit": "ns"}), path)
+    return exported(_perfetto_text(trace, _order_of(trace)), path, _TASK)
 
 
-def _tracks(trace: Trace) -> Iterator[dict[str, Any]]:
+def _perfetto_text(trace: Trace, order: Causality) -> Iterator[str]:
+    """Yield the JSON of a trace in pieces. Its events are formatted directly, since a call of json for each is slow."""
+    yield '{"traceEvents": [' + ", ".join(_tracks(trace))
+    for events in chain(_rows(trace, order), _spans(trace)):
+        yield ", ".join(["", *events])  # without a node there is no track, but no event either
+    yield '], "displayTimeUnit": "ns"}'
+
+
+def _tracks(trace: Trace) -> Iterator[str]:
     for node, name in enumerate(trace.columns["names"]):
-        yield {"ph": "M", "name": "process_name", "pid": node + 1, "tid": 1, "args": {"name": str(name)}}
-        yield {"ph": "M", "name": "process_sort_index", "pid": node + 1, "tid": 1, "args": {"sort_index": node}}
+        for field, arguments in ("process_name", {"name": str(name)}), ("process_sort_index", {"sort_index": node}):
+            yield json.dumps({"ph": "M", "name": field, "pid": node + 1, "tid": 1, "args": arguments})
 
 
-def _rows(trace: Trace) -> Iterator[dict[str, Any]]:
-    """Yield a trace event for each row that belongs to a node, then the message arrows that start or end there.
+def _rows(trace: Trace, order: Causality) -> Iterator[list[str]]:
+    """Yield, in batches, an event for each row that belongs to a node, then the arrows that start or end there.
 
     Perfetto attaches an arrow to the most recent slice of its track. So sends and deliveries get a nonzero duration,
     and the ends of their arrows follow them immediately.
     """
-    columns, names, arrows = trace.columns, trace.columns["names"], _arrows(trace)
-    for row in range(len(trace)):
-        node, kind = int(columns["node"][row]), columns["kinds"][columns["kind"][row]]
-        if node >= len(names) or kind in ("drop", "duplicate"):
-            continue
-        name, location = columns["labels"][columns["label"][row]], _location(trace, row)
-        peer = int(columns["peer"][row])
-        arguments = {"row": row, "kind": kind} | ({"peer": str(names[peer])} if peer < len(names) else {})
-        shape = {"ph": "X", "dur": 0.001} if kind in ("send", "deliver") else {"ph": "i", "s": "t"}
-        yield {"name": name, "cat": kind, **location, **shape, "args": arguments}
-        for end in arrows.get(row, ()):
-            yield {"name": name, "cat": "message", **location, **end}
+    kinds = list(trace.columns["kinds"])
+    categories, labels, names = (_texts(trace, table) for table in ("kinds", "labels", "names"))
+    shapes = ['"ph": "X", "dur": 0.001' if kind in ("send", "deliver") else '"ph": "i", "s": "t"' for kind in kinds]
+    arrows = _arrows(order)
+    arrow_row, arrow = next(arrows)
+    for part in batches(len(trace), _TASK):
+        rows, events = np.arange(part.start, part.stop), []
+        for row, kind, node, peer, label, location in _cells(trace, rows, "kind", "node", "peer", "label"):
+            if node >= len(names) or kinds[kind] in ("drop", "duplicate"):
+                continue
+            name, category = labels[label], categories[kind]
+            other = f', "peer": {names[peer]}' if peer < len(names) else ""
+            arguments = f'{{"row": {row}, "kind": {category}{other}}}'
+            events.append(f'{{"name": {name}, "cat": {category}, {location}, {shapes[kind]}, "args": {arguments}}}')
+            while arrow_row <= row:
+                if arrow_row == row:
+                    events.append(f'{{"name": {name}, "cat": "message", {location}, {arrow}}}')
+                arrow_row, arrow = next(arrows)
+        yield events
 
 
-def _arrows(trace: Trace) -> Mapping[int, list[dict[str, Any]]]:
-    """Return the arrow starts and ends at each row. The send of a duplicated message has several."""
-    sends, ends = Causality._unchecked(trace).send, defaultdict(list)
-    for number, row in enumerate(np.flatnonzero(sends >= 0).tolist()):
-        ends[int(sends[row])].append({"ph": "s", "id": number})
-        ends[row].append({"ph": "f", "bp": "e", "id": number})
-    return ends
+def _arrows(order: Causality) -> Iterator[tuple[int, str]]:
+    """Yield the row and the fields of each start and end of an arrow, by row, and then a row beyond the trace.
+
+    The send of a duplicated message has several.
+    """
+    deliveries = np.flatnonzero(order.send >= 0)
+    rows = np.column_stack([order.send[deliveries], deliveries]).ravel()
+    by_row = np.argsort(rows, kind="stable")
+    for part in batches(len(rows), _TASK):
+        for row, place in zip(rows[by_row[part]].tolist(), by_row[part].tolist(), strict=True):
+            number, is_end = divmod(place, 2)
+            yield row, f'"ph": "f", "bp": "e", "id": {number}' if is_end else f'"ph": "s", "id": {number}'
+    yield len(order), ""
 
 
-def _spans(trace: Trace) -> Iterator[dict[str, Any]]:
-    """Yield the spans of operations (call to reply) and of downtime (crash to start)."""
-    columns = trace.columns
-    wanted = [code for code, name in enumerate(columns["kinds"]) if name in ("call", "reply", "crash", "start")]
-    open_spans: dict[tuple[str, int], dict[str, Any]] = {}
-    for row in np.flatnonzero(np.isin(columns["kind"], wanted)).tolist():
-        kind, node = columns["kinds"][columns["kind"][row]], int(columns["node"][row])
-        if node >= len(columns["names"]):
-            continue
-        category, number = ("operation", int(columns["id"][row])) if kind in ("call", "reply") else ("down", node)
-        key = (category, number)
-        if kind in ("call", "crash") and key not in open_spans:
-            name = columns["labels"][columns["label"][row]] if kind == "call" else "down"
-            span = {"name": name, "cat": category, "id": f"{category} {number}"}
-            open_spans[key] = span
-            yield span | {"ph": "b"} | _location(trace, row)
-        elif kind in ("reply", "start") and key in open_spans:
-            yield open_spans.pop(key) | {"ph": "e"} | _location(trace, row)
+def _spans(trace: Trace) -> Iterator[list[str]]:
+    """Yield, in batches, the spans of operations (call to reply) and of downtime (crash to start)."""
+    kinds, labels, node_count = list(trace.columns["kinds"]), _texts(trace, "labels"), len(trace.columns["names"])
+    wanted = [code for code, name in enumerate(kinds) if name in ("call", "reply", "crash", "start")]
+    rows = np.flatnonzero(np.isin(trace.columns["kind"], wanted) & (np.asarray(trace.columns["node"]) < node_count))
+    open_spans: dict[tuple[str, int], str] = {}
+    for part in batches(len(rows), _TASK):
+        events = []
+        for _, code, node, id, label, location in _cells(trace, rows[part], "kind", "node", "id", "label"):
+            kind = kinds[code]
+            key = category, number = ("operation", id) if kind in ("call", "reply") else ("down", node)
+            if kind in ("call", "crash") and key not in open_spans:
+                name = labels[label] if kind == "call" else '"down"'
+                open_spans[key] = f'"name": {name}, "cat": "{category}", "id": "{category} {number}"'
+                events.append(f'{{{open_spans[key]}, "ph": "b", {location}}}')
+            elif kind in ("reply", "start") and key in open_spans:
+                events.append(f'{{{open_spans.pop(key)}, "ph": "e", {location}}}')
+        yield events
 
 
-def _location(trace: Trace, row: int) -> dict[str, Any]:
-    columns = trace.columns
-    return {"ts": round(float(columns["time"][row]) * 1e6, 3), "pid": int(columns["node"][row]) + 1, "tid": 1}
+def _texts(trace: Trace, table: str) -> list[str]:
+    """Return the JSON of each word in a table of a trace."""
+    return json_scalars(list(map(str, trace.columns[table])))
+
+
+def _cells(trace: Trace, rows: NDArray[np.intp], *names: str) -> Iterator[tuple[Any, ...]]:
+    """Return for each of some rows its number, its values in some columns, and the fields of its time and track."""
+    cells = {name: np.asarray(trace.columns[name])[rows].tolist() for name in {"time", "node", *names}}
+    times = json_scalars([round(time * 1e6, 3) for time in cells["time"]])
+    locations = [f'"ts": {time}, "pid": {node + 1}, "tid": 1' for time, node in zip(times, cells["node"], strict=True)]
+    return zip(rows.tolist(), *(cells[name] for name in names), locations, strict=True)
 
 
 def _hosts(names: list[str]) -> list[str]:

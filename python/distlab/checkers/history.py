@@ -12,11 +12,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core, units
-from .._compat._saved import Savable, savable, written
+from .._compat._saved import Savable, savable
 from .._support import _deferred
 from .._support import _history_notation as notation
 from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
+from .._support._exports import batches, decoded, exported, reserving
 from .._support._room import require_after_stop
 from ..errors import (
     AssumptionWarning,
@@ -27,7 +28,7 @@ from ..errors import (
     warn,
 )
 from ..errors._tla import advises_on_tla
-from ..frames import Columns
+from ..frames import Coded, Columns, data_frame
 from . import _history_assumptions as assumptions
 from . import _history_columns as tables
 from . import _history_jsonl as jsonl
@@ -47,6 +48,9 @@ if TYPE_CHECKING:
 __all__ = ["History", "Operation"]
 
 Nil = Literal["nothing", "unknown"]
+
+_FIELD_BYTES, _EDN_BYTES = 160, 1_000
+"""The memory for each operation: of the objects of its fields, and at the peak of writing its two lines of EDN."""
 
 
 class _Fields(NamedTuple):
@@ -644,7 +648,7 @@ class History(Savable, WarningScope):
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Export the operations as an Arrow table, with null for missing responses: :func:`distlab.arrow.stream`."""
-        from ..arrow import Coded, stream
+        from ..arrow import stream
 
         table = {name: self.columns[name] for name in (*COLUMNS, "latency")}
         return stream(table | {"status": Coded(table["status"], STATUS)}, len(self), requested_schema)
@@ -684,27 +688,23 @@ class History(Savable, WarningScope):
     def __getitem__(self, index: int) -> Operation:
         if not isinstance(index, int | np.integer):
             raise ParameterTypeError("index", index, "an integer row number; select(rows) returns several")
-        return self._operation(self.columns, index)
+        row = range(len(self))[index]
+        return self._operations(self.columns, slice(row, row + 1))[0]
 
-    def _operation(self, columns: Mapping[str, Any], row: int) -> Operation:
-        op = Operation(
-            str(_cell(columns["process"], row)),
-            columns["kind"][row],
-            _cell(columns["key"], row),
-            _cell(columns["argument"], row),
-            _cell(columns["result"], row),
-            STATUS[columns["status"][row]],
-            _time(columns["invoked"], columns.get("invoked_ns"), row),
-            _time(columns["completed"], columns.get("completed_ns"), row),
-        )
+    def _operations(self, columns: Mapping[str, Any], rows: slice) -> list[Operation]:
+        """Return the operations in a range of rows."""
+        operations = list(map(Operation._make, zip(*_fields(columns, rows).values(), strict=True)))
         if ORDER[0] in columns:
-            op._events = (self._source, int(columns[ORDER[0]][row]), int(columns[ORDER[1]][row]))
-        op._past = self._past is not None and bool(self._past[row])
-        return op
+            for op, invoked, completed in zip(operations, *(columns[name][rows] for name in ORDER), strict=True):
+                op._events = (self._source, int(invoked), int(completed))
+        if self._past is not None:
+            for op, is_past in zip(operations, self._past[rows].tolist(), strict=True):
+                op._past = is_past
+        return operations
 
     def __iter__(self) -> Iterator[Operation]:
-        columns = dict(self.columns)
-        return (self._operation(columns, row) for row in range(len(self)))
+        columns, parts = dict(self.columns), batches(len(self), "listing the operations")
+        return chain.from_iterable(self._operations(columns, rows) for rows in parts)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, History) and repr(list(self)) == repr(list(other)) and self.initial == other.initial
@@ -814,7 +814,27 @@ class History(Savable, WarningScope):
             The file to write. By default nothing is written, and the text is returned.
         """
         expect(PATH, NONE, path=path)
-        return written(jsonl.lines(self.columns, self, skip=EXACT if self._has_integer_times() else ()), path)
+        columns, skipped = self.columns, EXACT if self._has_integer_times() else ()
+        optional = [name for name in tables.OPTIONAL if name in columns and name not in skipped]
+        pieces = (
+            jsonl.lines(_fields(columns, rows) | {name: tables._listed(columns[name][rows]) for name in optional})
+            for rows in batches(len(self), "exporting the history")
+        )
+        return exported(pieces, path, "exporting the history")
+
+    def to_pandas(self) -> Any:
+        """Return ``pandas.DataFrame(history)``, but convert whole columns instead of each operation.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.History.parse("C1: W(x,1) | C2: R(x,1)").to_pandas()["kind"].tolist()
+        ['write', 'read']
+        """
+        columns, task = self.columns, "converting the history"
+        with reserving(_FIELD_BYTES * len(self), task):
+            table = _fields(columns, slice(0, len(self))) | {"status": Coded(np.asarray(columns["status"]), STATUS)}
+        return data_frame(table, len(self), task)
 
     def to_edn(self, path: str | Path | None = None) -> str | None:
         """Write the history as a Jepsen log in EDN, for other checkers.
@@ -839,7 +859,8 @@ class History(Savable, WarningScope):
         from .edn import log
 
         expect(PATH, NONE, path=path)
-        return written(log(self), path)
+        with reserving(_EDN_BYTES * len(self), "exporting the history"):
+            return exported([log(self)], path, "exporting the history")
 
     # --- checking -----------------------------------------------------------------------------------------
 
@@ -897,7 +918,7 @@ class History(Savable, WarningScope):
     def _repr_html_(self) -> str:
         rows = [
             [*op[:6], units.number_text(op.invoked), units.number_text(op.completed)]
-            for op, _ in zip(self, range(20), strict=False)
+            for op in self._operations(self.columns, slice(0, min(len(self), 20)))
         ]
         more = f"<p>... and {len(self) - 20} more</p>" if len(self) > 20 else ""
         return table(Operation._fields, rows, repr(self)) + more
@@ -915,14 +936,35 @@ def _importable(spec: str | type | None) -> str | type | None:
     return spec
 
 
-def _cell(column: Any, row: int) -> Any:
-    value = None if column is None else column[row]
-    return value.item() if isinstance(value, np.generic) else value
+def _fields(columns: Mapping[str, Any], rows: slice) -> dict[str, list[Any]]:
+    """Return the values of each field of :class:`Operation` in a range of rows."""
+    return {
+        "process": list(map(str, _cells(columns["process"], rows))),
+        "kind": list(columns["kind"][rows]),
+        **{name: _cells(columns[name], rows) for name in ("key", "argument", "result")},
+        "status": decoded(np.asarray(columns["status"][rows]), STATUS),
+        **{name: _times(columns[name], columns.get(f"{name}_ns"), rows) for name in ("invoked", "completed")},
+    }
 
 
-def _time(times: Any, exact: Any, row: int) -> float:
-    shown = float(times[row])
-    return int(exact[row]) if exact is not None and float(exact[row]) == shown else shown
+def _cells(column: Any, rows: slice) -> list[Any]:
+    """Return some cells of a column, with Python's types for numpy's scalars. A missing column has None."""
+    if column is None:
+        return [None] * (rows.stop - rows.start)
+    if isinstance(column, np.ndarray) and column.ndim == 1 and column.dtype != object:
+        return list(column[rows].tolist())
+    cells = list(column[rows])
+    if any(issubclass(kind, np.generic) for kind in set(map(type, cells))):
+        return [cell.item() if isinstance(cell, np.generic) else cell for cell in cells]
+    return cells
+
+
+def _times(times: Any, exact: Any, rows: slice) -> list[Any]:
+    """Return some times as floats, or as the integers in ``exact`` where the floats are only their rounded form."""
+    shown: list[float] = np.asarray(times[rows], np.float64).tolist()
+    if exact is None:
+        return shown
+    return [int(whole) if float(whole) == time else time for whole, time in zip(exact[rows], shown, strict=True)]
 
 
 def _is_unknown(nil: Any) -> bool:

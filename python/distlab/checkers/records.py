@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -15,13 +14,14 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from .. import units
-from .._compat._saved import Savable, written
+from .._compat._saved import Savable
 from .._compat.migrations import set_plain_state
 from .._core import Payloads, nanoseconds
 from .._support import _deferred
 from .._support import _latency_caveats as doubts
 from .._support._caveats import Caveat, RunResult, note, reported
 from .._support._expect import LIST, NONE, PATH, expect
+from .._support._exports import batches, decoded, exported, json_lines, json_scalars
 from .._support._room import require_after_stop
 from .._support._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
 from .._support._tables import table as table
@@ -29,7 +29,7 @@ from ..errors import ParameterError, ParameterTypeError, WarningScope, warn
 from ..errors.assumption import AssumptionWarning
 from ..errors.guesses import missing_attribute
 from ..errors.vacuous import QUIET, quietly
-from ..frames import Columns
+from ..frames import Coded, Columns, data_frame
 from ._history_columns import STATUS
 from ._settling import (
     AMBIGUOUS,
@@ -566,6 +566,12 @@ def _plain(value: Any) -> Any:
 
 AGAIN = 'Create the cluster with trace="full", or call cluster.again() to repeat the run with all messages recorded.'
 
+_FIELDS = ("time", "id", "cause", "kind", "label", "node", "peer")
+"""The fields of a row of a trace."""
+
+_WORDS = {"kind": "kinds", "label": "labels", "node": "names", "peer": "names"}
+"""The table that the codes of each such field index."""
+
 MAX_TABLE_ROWS = 20
 """The maximum number of rows in the HTML table of a trace."""
 
@@ -574,7 +580,7 @@ class Trace(Savable):
     """A trace: all recorded events, as columns.
 
     ``polars.DataFrame(trace)``, ``pyarrow.table(trace)``, ``pandas.DataFrame(trace)`` and other tools that use Arrow
-    convert it to a table, with names in place of codes.
+    convert it to a table, with names in place of codes. For pandas, :meth:`to_pandas` is much faster.
 
     The kinds of row are ``start, send, deliver, drop, duplicate, timer, call, reply, write, sync, note, crash, pause,
     resume, fault, remark, notice``. A row's ``peer`` is the other end of a message, and its ``label`` the kind of a
@@ -708,24 +714,37 @@ class Trace(Savable):
         return len(self.columns["time"])
 
     def __iter__(self) -> Iterator[dict[str, Any]]:
-        return iter(self.rows())
+        return self._checked_for(None)._each_dict(np.arange(len(self)))
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Export the rows as an Arrow table, with names in place of codes: :func:`distlab.arrow.stream`."""
-        from ..arrow import Coded, stream
+        from ..arrow import stream
 
-        column = self._checked_for(None).columns
-        names_by_code = {
-            "kind": column["kinds"],
-            "node": column["names"],
-            "peer": column["names"],
-            "label": column["labels"],
-        }
-        table = {
-            name: Coded(column[name], names_by_code[name]) if name in names_by_code else column[name]
-            for name in ("time", "kind", "node", "peer", "label", "id", "cause")
-        }
+        table = self._table("time", "kind", "node", "peer", "label", "id", "cause")
         return stream(table, len(self), requested_schema)
+
+    def _table(self, *names: str) -> dict[str, Any]:
+        """Return some columns with the words of their codes, after checking the trace."""
+        column = self._checked_for(None).columns
+        arrays = {name: np.asarray(column[name]) for name in names}
+        return {name: Coded(array, column[_WORDS[name]]) if name in _WORDS else array for name, array in arrays.items()}
+
+    def to_pandas(self) -> Any:
+        """Return ``pandas.DataFrame(trace)``, but convert whole columns instead of each row.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Raft(3, seed=1).run_for("1s").trace.to_pandas()["node"].tolist()[:3]
+        ['n0', 'n1', 'n2']
+        """
+        table = self._table(*_FIELDS)
+        for name in "id", "cause":
+            if table[name].dtype == np.uint64 and table[name].max(initial=0) < 2**63:
+                table[name] = table[name].view(
+                    np.int64
+                )  # as pandas reads integers, so that differences can be negative
+        return data_frame(table, len(self), "converting the trace")
 
     def rows(self, kind: str | None = None, label: str | None = None) -> list[dict[str, Any]]:
         """Return the rows as dictionaries: all of them, or only those with this ``kind`` and ``label``.
@@ -765,30 +784,48 @@ class Trace(Savable):
     def _as_dicts(self, indices: Any) -> list[dict[str, Any]]:
         """Return the rows at the given indices as dictionaries."""
         require_after_stop(1500 * len(indices), "listing the rows of the trace")
-        column = self.columns
-        names_by_code = {"kind": column["kinds"], "label": column["labels"]}
-        names = dict(enumerate(map(str, column["names"])))
-        order = ("time", "id", "cause", "kind", "label", "node", "peer")
-        picked = [np.asarray(column[name])[indices].tolist() for name in order]
-        for at, name in enumerate(order[3:], 3):
-            picked[at] = [names.get(it) if name in ("node", "peer") else names_by_code[name][it] for it in picked[at]]
-        return [dict(zip(order, row, strict=True)) for row in zip(*picked, strict=True)]
+        return list(self._each_dict(indices))
+
+    def _each_dict(self, indices: NDArray[Any]) -> Iterator[dict[str, Any]]:
+        """Yield the rows at the given indices as dictionaries."""
+        words = {name: list(map(str, self.columns[table])) for name, table in _WORDS.items()}
+        arrays = {name: np.asarray(self.columns[name]) for name in _FIELDS}
+        for part in batches(len(indices), "listing the rows of the trace"):
+            picked = {name: array[indices[part]] for name, array in arrays.items()}
+            cells = (decoded(it, words[name]) if name in words else it.tolist() for name, it in picked.items())
+            for time, id, cause, kind, label, node, peer in zip(*cells, strict=True):
+                yield {"time": time, "id": id, "cause": cause, "kind": kind, "label": label, "node": node, "peer": peer}
+
+    def _tuples(self, *names: str) -> Iterator[tuple[Any, ...]]:
+        """Yield the values of some columns in each row, with codes and not words. Later rows are not converted."""
+        for rows in batches(len(self), "reading the trace"):
+            yield from zip(*(np.asarray(self.columns[name][rows]).tolist() for name in names), strict=True)
 
     def to_jsonl(self, path: str | Path | None = None) -> str | None:
         """Write JSON, one event per line. Without a path the text is returned."""
         expect(PATH, NONE, path=path)
-        return written("".join(json.dumps(row) + "\n" for row in self.rows()), path)
+        return exported(self._checked_for(None)._json_lines(), path, "exporting the trace")
+
+    def _json_lines(self) -> Iterator[str]:
+        """Yield the rows as lines of JSON, many at a time."""
+        texts = {name: json_scalars(list(map(str, self.columns[words]))) for name, words in _WORDS.items()}
+        for rows in batches(len(self), "exporting the trace"):
+            cells = {name: np.asarray(self.columns[name][rows]) for name in _FIELDS}
+            yield json_lines(
+                {
+                    name: decoded(column, texts[name], "null") if name in texts else json_scalars(column.tolist())
+                    for name, column in cells.items()
+                }
+            )
 
     def to_shiviz(self, path: str | Path | None = None) -> str | None:
         """Write a log for ShiViz, with vector clocks. Without a path the text is returned."""
         expect(PATH, NONE, path=path)
-        require_after_stop(4000 * len(self), "exporting the trace")
         return _deferred.exports.shiviz(self, path)
 
     def to_perfetto(self, path: str | Path | None = None) -> str | None:
         """Write a trace for Perfetto. Without a path the text is returned."""
         expect(PATH, NONE, path=path)
-        require_after_stop(4000 * len(self), "exporting the trace")
         return _deferred.exports.perfetto(self, path)
 
     def plot(self, window: tuple[units.Duration, units.Duration] | None = None, ax: Any = None, **options: Any) -> Any:

@@ -200,9 +200,13 @@ class ReaderInterface(_PackageMembers):
         """Return a cheap value that changes whenever the summary does, ignoring the disk; None if not supported."""
         return None
 
-    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
-        """Like :meth:`node_summary`, but a subclass may omit the log entries that ``known`` already has."""
-        return cast("Cluster", self).node_summary(node)
+    @abstractmethod
+    def _shown_summary(self, node: str, entries: slice, known: LogSummary | None = None) -> NodeSummary:
+        """Like :meth:`node_summary`, for a view that reads the result at once. It costs only what the view shows.
+
+        Of the log after its snapshot, it may omit all but the slice ``entries``, and the leading entries that
+        ``known`` already has.
+        """
 
     def _require_playable(self) -> None:
         """Raise an error if the player cannot run this cluster."""

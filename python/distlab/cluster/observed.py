@@ -24,7 +24,7 @@ from ..errors.guesses import suggests_options
 from ..units import Duration
 from .interface import ClusterInterface
 from .nodes.node_load import NodeLoad
-from .nodes.portrait import NodeSummary, plain_portrait
+from .nodes.portrait import LogSummary, NodeSummary, plain_portrait
 from .options import TraceLevel
 from .workloads._changes import change_times
 from .workloads.breakdown import Explain
@@ -131,6 +131,16 @@ class Observed(ClusterInterface):
         '100'
         """
         return plain_portrait(cast("Cluster", self), node)
+
+    def _shown_summary(self, node: str, entries: slice, known: LogSummary | None = None) -> NodeSummary:
+        # A class that replaces node_summary() has a cheaper form of it only if it defines that too.
+        owner = next(kind for kind in type(self).__mro__ if "node_summary" in vars(kind))
+        is_cheaper = "_partial_summary" in vars(owner)
+        return self._partial_summary(node, entries, known) if is_cheaper else self.node_summary(node)
+
+    def _partial_summary(self, node: str, entries: slice, known: LogSummary | None) -> NodeSummary:
+        """Implement :meth:`_shown_summary` for the ``node_summary`` of the same class."""
+        return plain_portrait(cast("Cluster", self), node, copies=False)
 
     def _warm_time(self, load: int | None = None) -> float:
         """Return the time in seconds until which caches were filling that affect a workload, or any request."""
@@ -490,6 +500,9 @@ class Observed(ClusterInterface):
 
     def _has_had_notes(self) -> bool:
         """Return whether the run may have had a note or a fault."""
+        with suppress(ParameterError):  # a part may lack its counters
+            if self._world.metrics()["notes"]:  # so that a long trace is not read
+                return True
         trace = self.trace
         kinds = (kind for kind in SUMMARY_KINDS if kind != "start")
         return bool(trace._lacks(among=Gap.ANY)) or any(len(trace._matching(kind, None)) for kind in kinds)

@@ -254,17 +254,18 @@ class Paxos(LeaderCluster):
 
     def node_summary(self, node: str) -> NodeSummary:
         """Return the data that plots and widgets show for a server (role, ballot, promises and log) or a client."""
-        return self._summary_since(node, LogSummary())
+        return self._partial_summary(node, slice(None), None)
 
-    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
+    def _partial_summary(self, node: str, entries: slice, known: LogSummary | None) -> NodeSummary:
         if node not in self._servers:
             return super().node_summary(node)
         status = self.status(node)
-        first = status["snapshot_index"] + 1
-        # An applied slot keeps its command. A new leader may propose the latest ones again, in another round.
-        settled = min(known.applied, status["applied"]) - _REPROPOSED
-        kept = max(settled + 1 - first, 0) if known.first <= first else 0
-        live, disk = self._world.state(node, _shown(kept, status["last_index"] + 1 - first - kept))
+        slots = range(status["snapshot_index"] + 1, status["last_index"] + 1)[entries]
+        if known is not None and known.start <= slots.start:
+            # An applied slot keeps its command. A new leader may propose the latest ones again, in another round.
+            settled = min(known.applied, status["applied"]) - _REPROPOSED
+            slots = range(max(slots.start, settled + 1), slots.stop)
+        live, disk = self._last_slots(node, slots.start, status["last_index"])
         ballot = disk["paxos"]["promised"]
         server: Any = {"chosen": {}} if live is None else live["paxos"]["server"]
         role = "" if live is None else status["role"]
@@ -277,32 +278,39 @@ class Paxos(LeaderCluster):
             facts={"promised": _ballot(ballot), "leader": status["leader"], "applied": status["applied"]},
             timer="heartbeat" if role == "leader" else "election",
             votes={} if promises is None else {name: name in promises or None for name in self._servers},
-            log=_log_portrait(status, disk["paxos"]["accepted"], server["chosen"], kept),
+            log=_log_portrait(status, disk["paxos"]["accepted"], server["chosen"], slots),
         )
+
+    def _last_slots(self, node: str, start: int, last: int) -> tuple[Any, Any]:
+        """Return the parts of a server's state and disk that its portrait needs, with the slots from ``start`` on."""
+        count = last - start + 2
+        while True:
+            end = slice(-count, None)
+            parts = {
+                "state": {"paxos": {"server": {"role": {"candidate": {"promises": True}}, "chosen": end}}},
+                "disk": {"paxos": {"promised": True, "accepted": end}},
+            }
+            live, disk = self._world.state(node, parts)
+            chosen = {} if live is None else live["paxos"]["server"]["chosen"]
+            if len(chosen) < count or min(chosen) <= start:
+                return live, disk
+            count *= 2  # slots after ``last`` are chosen too, and wait for an earlier one
 
 
 _REPROPOSED = 8
 """The number of applied slots that the player reads again. Earlier ones keep the round in which they were chosen."""
 
 
-def _shown(kept: int, slots: int) -> dict[str, Any]:
-    """Return the parts of a server that its portrait needs: so many slots after the ``kept`` applied ones."""
-    return {
-        "state": {"paxos": {"server": {"role": True, "chosen": slice(kept, None)}}},
-        "disk": {"paxos": {"promised": True, "accepted": slice(-max(slots, 1), None)}},
-    }
-
-
 def _log_portrait(
-    status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any], kept: int
+    status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any], slots: range
 ) -> LogSummary:
     """Return a server's slots, grouped by round. Gaps, and commands learned without accepting them, are in round 0."""
     first, entries = status["snapshot_index"] + 1, []
-    for slot in range(first + kept, status["last_index"] + 1):
+    for slot in slots:
         proposal = accepted.get(slot, {"ballot": {"round": 0}, "command": "gap"})
         command = chosen.get(slot, proposal["command"])
         entries.append((proposal["ballot"]["round"] if command == proposal["command"] else 0, command))
-    applied = max(status["applied"], first - 1)
+    applied, kept = max(status["applied"], first - 1), slots.start - first
     return LogSummary(entries, first, committed=applied, applied=applied, unit="round", words=words, kept=kept)
 
 

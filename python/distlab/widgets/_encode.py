@@ -17,6 +17,7 @@ from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
 from ..plot.common import _records
 from ..plot.common._kind_colours import colours_of
+from ..plot.diagrams._arrows import messages_of
 from ..plot.diagrams._causality import DrawnCut
 from ..plot.diagrams._contents import TraceWords
 from ..plot.diagrams._spacetime import lane_breaks, network_faults
@@ -30,6 +31,11 @@ TEXT_LIMIT = 2_000
 
 MAX_CONTENTS = 1_000
 """The maximum number of messages whose contents a view has, and of notes whose texts it has."""
+
+MARGIN = 20_000
+"""The number of rows on each side of its window that a view has."""
+
+_ROW_COLUMNS = ("time", "kind", "node", "peer", "id", "cause", "label")
 
 _NANOS = 1_000_000_000
 
@@ -97,11 +103,24 @@ def checked(trace: records.Trace) -> records.Trace:
     return trace
 
 
-def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
-    """Return the part of the payload that holds the trace."""
-    columns = trace.columns
+def rows_around(trace: records.Trace, window: Sequence[float]) -> range:
+    """Return the rows of a window with ``MARGIN`` more on each side, and both ends of the messages that cross it."""
+    rows = _records.Trace.of(trace)
+    messages = messages_of(rows, window[0], window[1], list(range(len(rows.names))), None)
+    first = int(messages.row.min(initial=np.searchsorted(rows.time, window[0]) - MARGIN))
+    end = int(messages.fate.max(initial=np.searchsorted(rows.time, window[1], "right") + MARGIN - 1)) + 1
+    return range(max(first, 0), min(end, len(trace)))
+
+
+def encode(trace: records.Trace, order: Causality, loaded: range) -> dict[str, Any]:
+    """Return the part of the payload that holds the ``loaded`` rows of a trace. It counts rows from their first."""
+    part = slice(loaded.start, loaded.stop)
+    columns = trace.columns | {name: trace.columns[name][part] for name in _ROW_COLUMNS}
     kinds = list(columns["kinds"])
     numbered = np.isin(columns["kind"], [kinds.index(it) for it in ("note", "call", "reply")])
+    shown = records.Trace(columns, trace.dropped + loaded.start, trace.level)
+    # The browser computes Lamport timestamps, which it cannot do without the earlier rows.
+    stamps = {"lamport": column(order.lamport[part])} if loaded.start else {}
     rows = _records.Trace.of(trace)
     colours, index = _colours(rows, columns["labels"])
     return {
@@ -112,12 +131,18 @@ def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
         "columns": {
             "time": time_column(np.asarray(columns["time"], np.float64)),
             **{name: column(columns[name]) for name in ("kind", "node", "peer", "label")},
-            "link": column(links(trace, order)),
+            "link": column(links(shown, order if len(loaded) == len(trace) else Causality._unchecked(shown))),
+            **stamps,
             "number": column(np.where(numbered, columns["id"], 0)),
         },
         "colours": colours,
         "colour_of": index,
-        "spans": lane_breaks(rows, trace),
+        "first_row": loaded.start,
+        "spans": [
+            (node, max(first - loaded.start, 0), last - loaded.start if last in loaded else -1, state)
+            for node, first, last, state in lane_breaks(rows, trace)
+            if first < loaded.stop and not 0 <= last < loaded.start
+        ],
         "faults": [
             [it.start, it.end if np.isfinite(it.end) else None, it.label] for it in network_faults(trace, math.inf)
         ],
@@ -127,12 +152,12 @@ def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
 
 def _colours(rows: _records.Trace, labels: Sequence[str]) -> tuple[list[str], list[int]]:
     """Return the colours in use, and the index of each label's colour."""
-    named = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
+    named = colours_of(rows.label.counts(rows.kind.among("send", "duplicate")))
     colours = list(dict.fromkeys([*named.values(), "#8C8C8C"]))
     return colours, [colours.index(named.get(str(it), "#8C8C8C")) for it in labels]
 
 
-def encode_words(source: Any, trace: records.Trace, since: float | None) -> dict[str, Any]:
+def encode_words(source: Any, trace: records.Trace, since: float | None, loaded: range) -> dict[str, Any]:
     """Encode the name of each kind of message, and the texts of the notes and messages from the time ``since`` on.
 
     With ``since=None``, there are only the notes from the start. ``texts`` has a line for each of the ``rows``: the
@@ -140,21 +165,26 @@ def encode_words(source: Any, trace: records.Trace, since: float | None) -> dict
     """
     rows = _records.Trace.of(trace)
     wording = TraceWords(source if isinstance(source, Mapping) else trace, rows)
-    sends = [] if since is None else _rows_from(rows, ["send", "duplicate"], since)
+    sends = [] if since is None else _rows_from(rows, ["send", "duplicate"], since, loaded)
     labels, problem = wording.messages(sends)
     texts = {row: f"{label.text}\t{label.name}" for row, label in zip(sends, labels, strict=True)}
-    texts |= {row: wording.note(row) for row in _rows_from(rows, ["note"], since or 0.0)}
+    texts |= {row: wording.note(row) for row in _rows_from(rows, ["note"], since or 0.0, loaded)}
     names = wording.kind_names()
+    extent = f"Only the rows {loaded.start:,} to {loaded.stop - 1:,} of {len(trace):,} are loaded, around the window."
+    notices = [problem or trace.gap, f"{extent} Pass no window to load all." if len(loaded) < len(trace) else None]
     return {
         "kind_names": [names.get(label, label) for label in map(str, trace.columns["labels"])],
-        "contents": {"rows": column(np.asarray(list(texts), np.int64)), "texts": words(list(texts.values()))},
-        "notice": problem or trace.gap,
+        "contents": {
+            "rows": column(np.asarray(list(texts), np.int64) - loaded.start),
+            "texts": words(list(texts.values())),
+        },
+        "notice": " ".join(filter(None, notices)) or None,
     }
 
 
-def _rows_from(rows: _records.Trace, kinds: list[str], since: float) -> list[int]:
+def _rows_from(rows: _records.Trace, kinds: list[str], since: float, loaded: range) -> list[int]:
     """Return the first ``MAX_CONTENTS`` rows of these kinds from the time ``since`` on, or else the last before it."""
-    found = np.flatnonzero(np.isin(rows.kind, kinds))
+    found = np.flatnonzero(rows.kind.among(*kinds)[loaded.start : loaded.stop]) + loaded.start
     first = int(np.searchsorted(rows.time[found], since)) - MAX_CONTENTS // 10  # some are in flight at that time
     return [int(row) for row in found[max(min(first, len(found) - MAX_CONTENTS), 0) :][:MAX_CONTENTS]]
 

@@ -86,8 +86,7 @@ class TraceRecording(Recording):
         self._cuts.append((0, self.tables.cuts.number("[]")))
         for node in set(map(self._number, names)):
             self._add_state(node, "start")
-        rows = zip(*(columns[name].tolist() for name in ("time", "kind", "node", "peer", "label", "id")), strict=True)
-        for time, code, node, peer, label, id in rows:
+        for time, code, node, peer, label, id in self._trace._tuples("time", "kind", "node", "peer", "label", "id"):
             kind, time_ns = columns["kinds"][code], round(time * SECOND)
             if kind in _INPUTS or not self.position or time_ns > self.times_ns[-1]:
                 if self.position >= self._most:

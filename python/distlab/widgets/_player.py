@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -24,7 +25,7 @@ from ._actions import MESSAGE_VERBS, asked_action, offered_verbs
 from ._finished import TraceRecording, has_user_code
 from ._manual import BEAT, KINDS, Action, ManualRecording, Script, steps_of
 from ._picture import Picture, height_of
-from ._recording import Recording, Tables
+from ._recording import LONG_TRACE, Recording, Tables
 from ._rewinding import require_repeatable, rewound, rewound_manual
 from ._systems import pool
 
@@ -544,10 +545,9 @@ class Player(Picture):
 
     def _colours(self) -> list[str]:
         """Return the colour of each label, matching the space-time diagram."""
-        labels = np.asarray(list(self._tables.labels), np.str_)
-        sent = [it.label for branch in self._branches for it in branch.recording._messages]
-        named = colours_of(labels[np.asarray(sent, np.int64)])
-        return [named.get(str(it), "#8C8C8C") for it in labels]
+        labels = list(self._tables.labels)
+        named = colours_of(Counter(labels[it.label] for branch in self._branches for it in branch.recording._messages))
+        return [named.get(label, "#8C8C8C") for label in labels]
 
     def widget(self) -> Any:
         new = self._widget is None
@@ -736,15 +736,18 @@ class _FinishedPlayer(Player):
 
 def _recorded(cluster: Cluster, tables: Tables, end_ns: int | None, events: int) -> Recording:
     """Record a fork of a cluster up to a time or a number of events."""
-    recording = Recording(cluster.fork(), tables, _sent_ns(cluster))
+    trace = cluster._recorded("send times", accept=Gap.ANY)  # other messages start with the recording
+    copy = cluster.fork()
+    if len(trace) > LONG_TRACE:  # the recording would read it once more, only to clear it
+        copy.set_trace("full", clear=True)
+    recording = Recording(copy, tables, _sent_ns(cluster, trace.columns))
     recording.begin(False)
     recording.run(end_ns, events)
     return recording
 
 
-def _sent_ns(cluster: Cluster) -> dict[int, int]:
+def _sent_ns(cluster: Cluster, columns: Mapping[str, Any]) -> dict[int, int]:
     """Return the send times of the messages in flight, by id, for those that are in the cluster's trace."""
-    columns = cluster._recorded("send times", accept=Gap.ANY).columns  # other messages start with the recording
     waiting = [row["id"] for row in cluster._view.pending() if row["src"] is not None]
     codes = [columns["kinds"].index(it) for it in ("send", "duplicate")]
     chosen = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.asarray(waiting, np.uint64))

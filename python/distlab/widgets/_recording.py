@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import json
 from bisect import bisect_right
-from collections.abc import Collection, Container, Iterable, Mapping, Sequence
+from collections import deque
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..cluster.nodes.portrait import LogSummary, NodeSummary
+from ..cluster.nodes.portrait import LOG_TAIL, TAIL, LogSummary, NodeSummary
 from ..errors import InvariantViolation
 from ..plot.common._records import NO_NODE
 from ..units import number_text
@@ -31,6 +32,9 @@ if TYPE_CHECKING:
 CHECKPOINT = 256
 """The number of events between checkpoints, which are forks. Other moments are restored by running one forward."""
 
+LONG_TRACE = 4 * ROWS
+"""The number of rows above which the trace of a copy is cleared."""
+
 FOREVER = 2**62
 """A time later than every event, in nanoseconds.
 
@@ -39,6 +43,9 @@ A frozen clock's timers, and the events that a schedule controls, are due after 
 
 TEXT_LIMIT = 300
 """The maximum length of a message's text. A longer one is truncated, and ends with the number of omitted characters."""
+
+MAX_ITEMS = 100
+"""The maximum size of a mapping or a set whose items are shown. A larger one is only counted, since its text is cut."""
 
 _truncate = partial(_encode.truncated, limit=TEXT_LIMIT)
 
@@ -102,7 +109,7 @@ class Runner:
         self._attach()
         self._cursor = TraceCursor(self._driver)
         # A short past stays, since it has the sends of the messages in flight.
-        if not self._cursor.is_full or self._cursor.end > 4 * ROWS:
+        if not self._cursor.is_full or self._cursor.end > LONG_TRACE:
             self._restart_trace()
         self._handled, self._planned = self._driver.event_count, len(cluster._scheduled)
 
@@ -112,7 +119,7 @@ class Runner:
 
     def _trim_trace(self) -> None:
         """Clear the trace if it is long."""
-        if self._cursor.end > 4 * ROWS:
+        if self._cursor.end > LONG_TRACE:
             self._restart_trace()
 
     def run(self, until_ns: int | None, most: int) -> bool:
@@ -142,9 +149,11 @@ class Runner:
         columns = self._cursor.read(self._driver)
         handled, planned = self._driver.event_count, len(self.cluster._scheduled)
         # A scheduled callback can change anything, and an input that was queued for a busy CPU may add no trace row.
-        unseen = force or planned != self._planned or not len(columns["kind"])
-        if unseen and not force and (handled, planned) == (self._handled, self._planned):
-            return False
+        unseen = force or planned != self._planned
+        if not unseen and not len(columns["kind"]):
+            if handled == self._handled:
+                return False
+            unseen = handled != self._handled + 1 or self._driver.last_node not in self._driver.names
         self._handled, self._planned = handled, planned
         self.position += 1
         self.on_change(columns, unseen)
@@ -152,7 +161,10 @@ class Runner:
         return True
 
     def on_change(self, columns: Any, unseen: bool) -> None:
-        """Handle the trace rows of a new position. ``unseen`` means that state may have changed without a row."""
+        """Handle the trace rows of a new position. ``unseen`` means that any state may have changed without a row.
+
+        Otherwise a position without rows is one input of the node that has handled the last event.
+        """
 
 
 class Recording(Runner):
@@ -193,6 +205,7 @@ class Recording(Runner):
         self._armed: dict[int, dict[int, int]] = {}  # expiry time by node and label
         self._known_logs: dict[int, LogSummary] = {}
         self._sketches: dict[int, Any] = {}
+        self._last_states: dict[int, int] = {}
         self._numbers: dict[str, int] = {}
         self._edited: set[str] = set()
         self._paused: set[int] = set()  # their timers expire without a trace row
@@ -287,7 +300,7 @@ class Recording(Runner):
     def shrink(self) -> list[list[Any]]:
         """Drop the checkpoints that can be reached again, and return the columns, which are then plain data."""
         self.checkpoints = self.checkpoints[:1] + [it for it in self.checkpoints[1:] if it[0] == self.resumed_at]
-        self._known_logs.clear()  # the next change of a log then records all of it
+        self._known_logs.clear()  # the next change of a log then records its whole end
         return [self.times_ns, self._rows, self._messages, self._states, self._timers, self._logs, self._entries]
 
     def restore(self) -> None:
@@ -341,6 +354,9 @@ class Recording(Runner):
         touched, rewritten, new, everything = set(), set(), False, unseen
         rows = zip(*(columns[it].tolist() for it in ("kind", "node", "peer", "label", "id")), strict=True)
         names = self._driver.names
+        if not unseen and not len(columns["kind"]):
+            handler = cast("str", self._driver.last_node)
+            touched = {names.index(handler), self._number(handler)}
         for code, actor, other, label, id in rows:
             kind, node = kinds[code], self._number(names[actor]) if 0 <= actor < len(names) else actor
             touched |= {actor, node}
@@ -438,7 +454,7 @@ class Recording(Runner):
     def _read_nodes(self, nodes: Iterable[int], rewritten: Container[int]) -> None:
         """Record the summaries of ``nodes``, skipping those whose summary and disk contents are unchanged.
 
-        Only the new entries of a log are read, unless the node's state was edited.
+        Only the end of a log is read, and of that only the new entries, unless the node's state was edited.
         """
         names = self._driver.names
         for node in (node for node in nodes if self._number(names[node]) == node):
@@ -447,11 +463,11 @@ class Recording(Runner):
             if sketch is not None and sketch == self._sketches.get(node) and node not in rewritten:
                 continue
             self._sketches[node] = sketch
-            if known is None or names[node] in self._edited:
-                summary = self.cluster.node_summary(names[node])
-            else:
-                summary = self.cluster._summary_since(names[node], known)
-            self._states.append((self.position, node, self.tables.states.number(self._state(names[node], summary))))
+            summary = self.cluster._shown_summary(names[node], TAIL, None if names[node] in self._edited else known)
+            state = self.tables.states.number(self._state(names[node], summary))
+            if state != self._last_states.get(node):
+                self._last_states[node] = state
+                self._states.append((self.position, node, state))
             if summary.log is not None:
                 self._read_log(node, summary.log)
         self._edited.clear()
@@ -494,18 +510,17 @@ class Recording(Runner):
         return [ring_picture(json.loads(plan), self.keys) for plan in self._ring_plans]
 
     def _read_log(self, node: int, log: LogSummary) -> None:
-        known = self._known_logs.get(node)
-        entries: list[Any] = []
-        if known is not None and known.first <= log.first <= known.last + 1:
-            entries = cast("list[Any]", known.entries)
-            del entries[: log.first - known.first]
-        before, same = len(entries), log.kept + _common_prefix(entries[log.kept :], log.entries)
-        new = log.entries[same - log.kept :]
-        entries[same:] = new
-        self._known_logs[node] = replace(log, entries=entries, kept=0)
-        if known is not None and known.first == log.first and same == before and not new:
+        """Record the changes in the last ``LOG_TAIL`` entries of a log. Those that ``log`` omits are known."""
+        known, start = self._known_logs.get(node), max(log.first, log.last + 1 - LOG_TAIL)
+        before = list(known.entries[start - known.start :]) if known is not None and known.start <= start else []
+        omitted = max(log.start - start, 0)
+        read = list(log.entries[max(start - log.start, 0) :])
+        same = omitted + _common_prefix(before[omitted:], read)
+        new = read[same - omitted :]
+        self._known_logs[node] = replace(log, entries=before[:same] + new, kept=start - log.first)
+        if known is not None and (known.first, known.last) == (log.first, log.last) and not new:
             return
-        self._logs.append((self.position, node, log.first, log.first + same, len(new)))
+        self._logs.append((self.position, node, log.first, start + same, len(new)))
         self._entries += [self.tables.entries.number(f"{group}\t{_truncate(log.words(it))}") for group, it in new]
 
     def message(self, place: int) -> tuple[int, str]:
@@ -623,9 +638,12 @@ def _compact(value: Any) -> str:
         return "yes" if value else "no"
     if isinstance(value, str):
         return value
+    if isinstance(value, int):  # the most frequent case, before the slow tests for abstract classes
+        return str(value)
     if isinstance(value, bytes):
         return f"{len(value):,} bytes"
-    if isinstance(value, list | tuple) and len(value) > 3:
+    most = 3 if isinstance(value, list | tuple) else MAX_ITEMS
+    if isinstance(value, list | tuple | Mapping | Set | deque) and len(value) > most:
         return f"{len(value):,} items"
     if isinstance(value, Mapping):
         return " ".join(f"{key}={_compact(it)}" for key, it in value.items())

@@ -57,7 +57,8 @@ def spacetime(
     source : Cluster, Trace or mapping
         A run recorded at level ``"full"``. A mapping has the columns of :class:`Trace`.
     window : (duration, duration), optional
-        The start and end of the time to show at first; by default the whole trace. The rest can be scrolled to.
+        The start and end of the time to show at first; by default the whole trace. You can scroll 20,000 rows beyond
+        each end, or with ``cut``, ``cone``, ``chain`` or ``details`` through the whole trace.
     nodes : collection of str, optional
         The nodes to show at first, from top to bottom; all by default.
     labels : collection of str, optional
@@ -124,19 +125,22 @@ def spacetime(
     allowed = [str(it) for it in trace.columns["labels"]]
     chosen = _known("labels", _names("labels", labels, allowed), allowed)
     marked = _known("kinds", [kind.lower() for kind in _names("kinds", kinds, MARKED)], (*MARKED, "start", "write"))
-    payload: dict[str, Any] = _encode.encode(trace, order) | {
+    bounds = _window(window)
+    needs_all = any(option is not None for option in (cut, cone, chain, details))  # they can name any row
+    loaded = range(len(trace)) if bounds is None or needs_all else _encode.rows_around(trace, bounds)
+    payload: dict[str, Any] = _encode.encode(trace, order, loaded) | {
         "cuts": [_encode.encode_cut(it) for it in cuts_of(order, cut)],
         "chain": chain_of(order, chain).tolist(),
         "details": _encode.encode_details(details, len(trace)),
-        "window": _window(window),
+        "window": bounds,
         "lanes": [names.index(it) for it in wanted] + [i for i, it in enumerate(names) if it not in wanted],
         "hidden_nodes": [i for i, it in enumerate(names) if it not in wanted],
         "hidden_labels": [i for i, it in enumerate(allowed) if it not in chosen],
         "marked": marked,
         "title": units.text(title, "title"),
     }
-    since = (_window(window) or [0.0])[0] if units.flag(contents, "contents") else None
-    payload |= _encode.encode_words(recorded, original, since)
+    since = (bounds or [0.0])[0] if units.flag(contents, "contents") else None
+    payload |= _encode.encode_words(recorded, original, since, loaded)
     selected = -1 if cone is None else event_of(order, cone, "cone")
     shown = {"window": payload["window"], "nodes": nodes, "labels": labels, "cut": cut, "cone": cone, "chain": chain}
     return SpaceTime(original, payload, selected, height_of(height), shown | {"contents": contents})

@@ -251,7 +251,7 @@ class Diagram extends Lanes {
       ...about,
       ...clock,
       ["Lamport", number(this.stamp[row])],
-      ["row", number(row)],
+      ["row", number(row + data.first_row)],
       ...this.detailsOf(row),
     ];
     if (kind === "note" && data.contents.get(row)?.[0]) pairs.unshift(["content", data.contents.get(row)[0]]);

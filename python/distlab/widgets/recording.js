@@ -124,14 +124,11 @@ export class Recording {
     this.logs = tracks(log_position, (row) => log_node[row]);
     this.versions = [];
     for (let row = 0, next = 0; row < log_position.length; row++) {
+      // Only the end of a log is recorded, so an array can begin at any index: its base.
       const before = latest.get(log_node[row]),
-        keep = before ? Math.max(log_from[row] - before.base, 0) : 0;
-      let backing = before?.backing,
-        base = before?.base;
-      if (!before || keep < backing.length || log_first[row] < base || log_from[row] > base + backing.length) {
-        base = log_first[row];
-        backing = before ? before.backing.slice(base - before.base, Math.max(log_from[row] - before.base, 0)) : [];
-      }
+        keep = before ? log_from[row] - before.base : -1;
+      let { backing, base } = keep >= 0 && keep <= before.backing.length ? before : { backing: [], base: log_from[row] };
+      if (keep >= 0 && keep < backing.length) backing = backing.slice(0, keep);
       for (let i = 0; i < log_count[row]; i++) backing.push(entry[next++]);
       const version = { backing, base, first: log_first[row], last: log_from[row] + log_count[row] - 1 };
       latest.set(log_node[row], version);
@@ -193,7 +190,7 @@ export class Recording {
     return found.sort((a, b) => (a.due === b.due ? 0 : a.due - b.due));
   }
 
-  /** Returns a node's log as its first and last index and an accessor for entries, or null if it has no log. */
+  /** Returns a node's log as its first and last index and an accessor for its last entries, or null if it has no log. */
   logAt(node, at) {
     const row = rowAt(this.logs.get(node), at);
     if (row < 0) return null;

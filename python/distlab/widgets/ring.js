@@ -11,6 +11,9 @@ const ROLE_COLOURS = ["#009E73", "#CC79A7", "#56B4E9", "#B2912F", "#5B4DB2", "#8
 /** Colours of groups of log entries, such as terms. Adjacent colours are distinct for colour-blind readers too. */
 const GROUPS = ["#8C8C8C", "#2BB389", "#CC79A7", "#56B4E9", "#D9C22E", "#5B4DB2", "#E08A5B"];
 const SHAPES = ["circle", "square", "diamond", "up", "hexagon", "down"];
+/** The number of entries at the end of each log that a recording has. */
+const LOG_TAIL = 400;
+
 /** The maximum size of the box of a log entry, in CSS pixels. */
 const BOX = 22;
 
@@ -614,7 +617,7 @@ class Ring {
       box = clamp(pitch - 7, 9, BOX);
     const names = recording.joined ? 80 : 44,
       left = x + names + 14,
-      columns = Math.max(Math.floor((w - names - 26) / (box + 3)), 1);
+      columns = clamp(Math.floor((w - names - 26) / (box + 3)), 1, LOG_TAIL);
     const last = logs.reduce((most, it) => Math.max(most, it?.last ?? 0), 0),
       from = Math.max(1, last - columns + 1);
     const top = y + Math.max((h - rows * pitch) / 2, 24);

@@ -34,7 +34,7 @@ class Page {
     observer.observe(this.stage);
     this.undo.push(() => observer.disconnect());
     const chosen = model.get("selected");
-    if (Number.isInteger(chosen) && chosen >= 0) this.diagram.choose(chosen);
+    if (Number.isInteger(chosen) && chosen >= 0) this.select(chosen);
     this.panel.hidden = el.clientWidth > 0 && el.clientWidth < 620;
     this.resize();
   }
@@ -222,9 +222,20 @@ class Page {
 
   choose(row) {
     this.diagram.choose(row);
-    this.model.set("selected", this.diagram.chosen);
+    this.model.set("selected", this.selected);
     this.model.save_changes();
     this.invalidate();
+  }
+
+  /** The row of the chosen event in the whole trace, or -1. The diagram counts from the first loaded row. */
+  get selected() {
+    const { chosen, data } = this.diagram;
+    return chosen < 0 ? -1 : chosen + data.first_row;
+  }
+
+  /** Chooses the event in a row of the whole trace, or none if that row is not loaded. */
+  select(row) {
+    this.diagram.choose(Math.max(row - this.diagram.data.first_row, -1));
   }
 
   hovered(hit, px = 0, py = 0) {
@@ -452,8 +463,8 @@ async function render({ model, el }) {
   };
   const select = () => {
     const row = model.get("selected");
-    if (!page || row === page.diagram.chosen) return;
-    page.diagram.choose(row ?? -1);
+    if (!page || row === page.selected) return;
+    page.select(row ?? -1);
     page.invalidate();
   };
   model.on("change:payload", show);

@@ -15,7 +15,7 @@ export async function decode(payload) {
   if (payload.version !== 1) throw new Error(`data of version ${payload.version}, expected 1`);
   const names = Object.keys(payload.columns);
   const values = await Promise.all(names.map((name) => column(payload.columns[name])));
-  const data = { ...payload, columns: undefined, ...Object.fromEntries(names.map((it, i) => [it, values[i]])) };
+  const data = { first_row: 0, ...payload, columns: undefined, ...Object.fromEntries(names.map((it, i) => [it, values[i]])) };
   data.details = await Promise.all(
     payload.details.map(async (it) => ({
       ...it,
@@ -50,7 +50,7 @@ export function sendOf(data, row) {
 
 /**
  * Returns the Lamport timestamp of each row. A duplicate takes that of its node's previous event; other non-events get
- * 0.
+ * 0. A payload without the first rows of its trace brings the timestamps of its events.
  */
 export function lamport(data) {
   const { node, names } = data,
@@ -63,7 +63,7 @@ export function lamport(data) {
       continue;
     }
     const send = sendOf(data, i);
-    stamp[i] = last[node[i]] = Math.max(last[node[i]], send < 0 ? 0 : stamp[send]) + 1;
+    stamp[i] = last[node[i]] = data.lamport?.[i] ?? Math.max(last[node[i]], send < 0 ? 0 : stamp[send]) + 1;
   }
   return stamp;
 }

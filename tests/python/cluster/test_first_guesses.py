@@ -98,7 +98,7 @@ def test_a_wrong_argument_is_refused_with_the_right_one(guess, advice):
         (lambda raft, load: raft.at("1s").restart, r"duration="),
         (lambda raft, load: raft.colour, "^'Raft' object has no attribute 'colour'$"),
         (lambda raft, load: load.availability, r"summary\(\).availability"),
-        (lambda raft, load: load.to_pandas, r"DataFrame\(load\)"),
+        (lambda raft, load: load.to_frame, r"to_pandas\(\)"),
         (lambda raft, load: load.p99, "latency.p99"),
         (lambda raft, load: load.latency.percentile, r"p99 .* quantile\(0.99\)"),
         (lambda raft, load: load.latency.p75, r"quantile\(0.99\)"),

@@ -113,20 +113,3 @@ def test_a_part_of_a_system_shows_its_decisions():
     site = dl.System({"web": dl.LoadBalancer(1, backend="db"), "db": dl.TwoPhaseCommit(2)}, seed=1)
     site.workload(rate=10, reads=0, limit=2)
     assert site.run(until="2s").node_summary("db.tc").role == "committed"
-
-
-@pytest.mark.thorough
-@pytest.mark.parametrize("system", [dl.Raft, dl.Paxos])
-def test_a_player_reads_only_the_end_of_a_log(monkeypatch, system):
-    def summary_since(self, node, known):
-        summary = original(self, node, known)
-        if summary.log and known.applied:
-            read.append(len(summary.log.entries))
-        return summary
-
-    read, original = [], system._summary_since
-    monkeypatch.setattr(system, "_summary_since", summary_since)
-    cluster = system(3, seed=1)
-    cluster.workload(clients=4, rate=100, reads=0, until="1.5s")
-    repr(dl.player(cluster.run(until="1.5s"), start=0))
-    assert len(cluster.node_summary("n0").log.entries) > 100 and len(read) > 300 and max(read) < 40

@@ -222,7 +222,8 @@ def test_kinds_have_the_codes_of_the_core():
 def test_names_in_place_of_codes_give_the_same_view():
     trace = raft().trace
     rows = Words.of(trace)
-    words = {name: getattr(rows, name) for name in ("time", "kind", "node", "peer", "id", "label", "names")}
+    words = {name: getattr(rows, name) for name in ("time", "node", "peer", "id", "names")}
+    words |= {"kind": rows.kind[:], "label": rows.label[:]}
     again = dl.spacetime(words).payload
     first = dl.spacetime(trace).payload
     assert {name: again["columns"][name] for name in ("time", "kind", "node", "link")} == {

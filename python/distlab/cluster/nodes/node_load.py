@@ -14,7 +14,7 @@ from ..._core import World, nanoseconds
 from ..._support import _deferred
 from ...checkers.records import table
 from ...errors import ParameterError, UnknownNode
-from ...frames import Columns
+from ...frames import Columns, data_frame
 from ...units import Duration
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ NO_SIZES = "bytes were not counted: create the cluster with network=Network(coun
 class NodeLoad(Savable):
     """The load of each node in consecutive intervals of time, as returned by :meth:`Cluster.node_load`.
 
-    ``polars.DataFrame(load)``, ``pyarrow.table(load)`` and ``pandas.DataFrame(load.columns)`` convert it to a table
+    ``polars.DataFrame(load)``, ``pyarrow.table(load)`` and :meth:`to_pandas` convert it to a table
     with a row for each node and interval. An interval includes its start; one that ends now also includes its end.
 
     Attributes
@@ -229,6 +229,10 @@ class NodeLoad(Savable):
 
     def __len__(self) -> int:
         return len(self.nodes) * len(self._durations)
+
+    def to_pandas(self) -> Any:
+        """Return :attr:`columns` as a pandas data frame."""
+        return data_frame(self.columns, len(self), "converting the load of nodes")
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Export :attr:`columns` as an Arrow table, with null for unknown sizes: :func:`distlab.arrow.stream`."""

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from ... import units
 from ..._compat._saved import Savable
+from ..._usercode.walker import attributes_of
 from ...errors import ParameterError, ParameterTypeError
+from .node import Node
 
 if TYPE_CHECKING:
     from ..base import Cluster
@@ -17,6 +19,11 @@ if TYPE_CHECKING:
 __all__ = ["LogSummary", "NodeSummary", "Verb", "plain_portrait"]
 
 Tone = Literal["", "calm", "running", "leading", "good", "bad"]
+
+LOG_TAIL = 400
+"""The number of entries at the end of a log that views show. ``ring.js`` has the same limit."""
+
+TAIL = slice(-LOG_TAIL, None)
 
 
 @dataclass(frozen=True)
@@ -36,7 +43,7 @@ class LogSummary(Savable):
     words : callable
         Returns a short text for the content of an entry.
     kept : int
-        The number of entries before ``entries`` that are omitted because the caller already has them.
+        The number of entries before ``entries`` that are omitted, because a view has them or does not show them.
 
     Examples
     --------
@@ -54,9 +61,14 @@ class LogSummary(Savable):
     kept: int = 0
 
     @property
+    def start(self) -> int:
+        """The index of the first of ``entries``."""
+        return self.first + self.kept
+
+    @property
     def last(self) -> int:
         """The index of the last entry."""
-        return self.first + self.kept + len(self.entries) - 1
+        return self.start + len(self.entries) - 1
 
 
 @dataclass(frozen=True)
@@ -161,15 +173,23 @@ FAULT_VERBS: Mapping[str, Verb] = MappingProxyType(
 """The actions that the player offers for the nodes of every cluster."""
 
 
-def plain_portrait(cluster: Cluster, node: str) -> NodeSummary:
-    """Return the result of a node's own method ``node_summary``, or else a summary made from its status."""
-    if (own := _own_portrait(cluster, node)) is not None:
-        return own
+def plain_portrait(cluster: Cluster, node: str, *, copies: bool = True) -> NodeSummary:
+    """Return the result of a node's own method ``node_summary``, or else a summary made from its status.
+
+    A node without a status shows its attributes. Without ``copies``, those of a Python node are its own objects, which
+    are valid only until the cluster runs.
+    """
+    python_node = _running_object(cluster, node)
+    if callable(getattr(python_node, "node_summary", None)):
+        found = python_node.node_summary()
+        if not isinstance(found, NodeSummary):
+            raise ParameterTypeError(f"{node}.node_summary()", found, "a distlab.NodeSummary")
+        return found
     facts = dict(cluster.status(node))
     if facts.keys() <= {"role"} and (not facts or node in cluster._world.python_nodes()):
-        state, _ = cluster._world.state(node, {"state": True})
-        facts = dict(state) if isinstance(state, Mapping) else {} if state is None else {"state": state}
-        facts |= cluster.status(node)
+        is_shared = not copies and isinstance(python_node, Node)
+        state = attributes_of(python_node) if is_shared else cluster._world.state(node, {"state": True})[0]
+        facts = (dict(state) if isinstance(state, Mapping) else {} if state is None else {"state": state}) | facts
     words = [key for key in ("role", "phase", "state") if isinstance(facts.get(key), str)]
     role = facts.pop(words[0]) if words else ""
     numbers = [str(it) for it in facts.values() if isinstance(it, int) and not isinstance(it, bool)]
@@ -179,17 +199,11 @@ def plain_portrait(cluster: Cluster, node: str) -> NodeSummary:
     return NodeSummary(role=role, badge=badge, facts=facts)
 
 
-def _own_portrait(cluster: Cluster, node: str) -> NodeSummary | None:
-    """Return the result of a Python node's method ``node_summary``; None if it has none or is not running."""
+def _running_object(cluster: Cluster, node: str) -> Any:
+    """Return the object of a node written in Python; None if it is built in or is not running."""
     if not cluster._world.has_started(node):  # the process of a live node is up while it boots
         return None
     try:
-        own = cluster.node(node)
+        return cluster.node(node)
     except ParameterError:  # a built-in node
         return None
-    if not callable(getattr(own, "node_summary", None)):
-        return None
-    found = own.node_summary()
-    if not isinstance(found, NodeSummary):
-        raise ParameterTypeError(f"{node}.node_summary()", found, "a distlab.NodeSummary")
-    return found

@@ -21,6 +21,7 @@ from ..._core import nanoseconds
 from ..._keys import PickledByKey
 from ..._support import _deferred
 from ..._support._caveats import Caveat, scope_of
+from ..._support._exports import batches, decoded
 from ..._support._room import collected, has_room
 from ..._support._rules import Rule, Rules
 from ...checkers._history_columns import STATUS
@@ -29,6 +30,7 @@ from ...checkers.records import Latency
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import missing_attribute, suggests_options
+from ...frames import Coded, data_frame
 from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
@@ -505,7 +507,7 @@ _LOAD_ADVICE = {
     **dict.fromkeys(("describe", "stats", "report", "results"), "use summary()"),
     **dict.fromkeys(("unanswered", "pending"), "use summary().unanswered"),
     **dict.fromkeys(("errors", "failed", "failures"), "use summary().failed"),
-    **dict.fromkeys(("to_pandas", "to_frame", "to_dataframe", "df"), "use pandas.DataFrame(load)"),
+    **dict.fromkeys(("to_frame", "to_dataframe", "df"), "use to_pandas()"),
     "to_polars": "use polars.DataFrame(load)",
     **{name: f"use latency.{name}" for name in ("p50", "p90", "p95", "p99", "p999")},
     **dict.fromkeys(("quantile", "percentile"), "use latency.quantile(0.99)"),
@@ -548,7 +550,7 @@ class Request(NamedTuple):
 class Load(PickledByKey):
     """A running workload, with the latencies and outcomes of its operations.
 
-    ``pandas.DataFrame(load)`` and ``polars.DataFrame(load)`` have a row for each operation, with the :attr:`columns`.
+    :meth:`to_pandas` and ``polars.DataFrame(load)`` have a row for each operation, with the :attr:`columns`.
     Their ``status`` is ``"ok"``, ``"fail"`` or ``"info"``. For keys and values, convert its :attr:`history`.
 
     Examples
@@ -918,12 +920,21 @@ class Load(PickledByKey):
 
     def __iter__(self) -> Iterator[Request]:
         columns = self._compact_columns()
-        columns["status"] = np.array(STATUS)[columns["status"]]
-        return map(Request, *(columns[name].tolist() for name in Request._fields))
+        for rows in batches(len(columns["status"]), "listing the requests"):
+            cells = {name: columns[name][rows].tolist() for name in Request._fields}
+            cells["status"] = decoded(columns["status"][rows], STATUS)
+            yield from map(Request._make, zip(*cells.values(), strict=True))
+
+    def to_pandas(self) -> Any:
+        """Return ``pandas.DataFrame(load)``, but convert whole columns instead of each request."""
+        columns = self._cluster._world.load_columns(self.number)
+        columns |= {"status": Coded(columns["status"], STATUS), "kind": Coded(columns["kind"], columns["kinds"])}
+        table = {name: columns[name] for name in Request._fields}
+        return data_frame(table, len(columns["invoked"]), "converting the requests")
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Export the operations as an Arrow table, with null for missing responses: :func:`distlab.arrow.stream`."""
-        from ...arrow import Coded, stream
+        from ...arrow import stream
 
         columns = self.columns
         return stream(columns | {"status": Coded(columns["status"], STATUS)}, len(columns["status"]), requested_schema)

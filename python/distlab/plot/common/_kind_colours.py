@@ -5,9 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from functools import cache
 
-import numpy as np
-from numpy.typing import NDArray
-
 from . import _style as style
 
 #: Colours of the message kinds, each with a hue of its own. Vermillion is reserved for losses and errors.
@@ -60,13 +57,12 @@ def _built_in() -> dict[str, str]:
     return colours
 
 
-def colours_of(label: NDArray[np.str_]) -> dict[str | None, str]:
+def colours_of(counts: Counter[str]) -> dict[str | None, str]:
     """Return the colours of the most frequent labels. The key ``None`` holds the colour of all remaining labels.
 
     A kind has the colour that it had before, unless a more frequent kind of this plot has the same one.
     """
-    names, counts = np.unique(label, return_counts=True)
-    frequent = [str(it) for it in names[np.argsort(-counts, kind="stable")]][: len(COLOURS)]
+    frequent = sorted(counts, key=lambda kind: (-counts[kind], kind))[: len(COLOURS)]
     usual = _remembered | _built_in()
     found: dict[str, str] = {}
     for kind in frequent:
@@ -80,4 +76,4 @@ def colours_of(label: NDArray[np.str_]) -> dict[str | None, str]:
     for kind in list(_remembered)[:-MAX_REMEMBERED]:
         del _remembered[kind]
     colours: dict[str | None, str] = dict(sorted(found.items()))
-    return colours | ({None: style.GREY} if len(names) > len(COLOURS) else {})
+    return colours | ({None: style.GREY} if len(counts) > len(COLOURS) else {})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
@@ -202,45 +203,79 @@ def rate(times: Floats, edges: Floats) -> Floats:
 
 
 @dataclass(frozen=True)
+class TextColumn:
+    """A column of strings, stored as indices into a table. Only the rows that are read are decoded."""
+
+    codes: NDArray[np.integer[Any]]
+    words: NDArray[np.str_]
+
+    @classmethod
+    def of(cls, values: Any, words: Sequence[str]) -> TextColumn:
+        """Read a column of strings, or of indices into ``words``. An index beyond them stands for the empty string."""
+        codes = np.asarray(values)
+        if codes.dtype.kind in "UO":
+            table, indices = np.unique(np.asarray(codes, dtype=np.str_), return_inverse=True)
+            return cls(indices, table)
+        if codes.dtype.kind not in "iu" or int(codes.max(initial=0)) > len(words):
+            codes = np.minimum(codes.astype(np.int64), len(words))
+        return cls(codes, np.asarray([*words, ""], dtype=np.str_))
+
+    def __getitem__(self, rows: Any) -> Any:
+        return self.words[self.codes[rows]]
+
+    def among(self, *words: str) -> NDArray[np.bool_]:
+        """Return a mask of the rows that have one of these strings."""
+        is_wanted = np.isin(self.words, words)
+        if np.count_nonzero(is_wanted) > _FEW_CODES:
+            return np.asarray(is_wanted[self.codes])
+        mask = np.zeros(len(self.codes), np.bool_)
+        for code in np.flatnonzero(is_wanted).tolist():
+            mask |= self.codes == code
+        return mask
+
+    def counts(self, rows: Any = slice(None)) -> Counter[str]:
+        """Count the strings in some rows; by default in all."""
+        counts, found = np.bincount(self.codes[rows].astype(np.intp)), Counter[str]()
+        for code in np.flatnonzero(counts).tolist():
+            found[str(self.words[code])] += int(counts[code])
+        return found
+
+
+_FEW_CODES = 16
+"""Up to this number of codes, comparing a column with each is faster than looking up all its rows."""
+
+
+@dataclass(frozen=True)
 class Trace:
-    """The rows of a trace, with kinds and labels as strings."""
+    """The rows of a trace."""
 
     time: Floats
-    kind: NDArray[np.str_]
+    kind: TextColumn
     node: NDArray[np.int64]
     peer: NDArray[np.int64]
     id: NDArray[np.uint64]
-    label: NDArray[np.str_]
+    label: TextColumn
     names: tuple[str, ...]
 
     @classmethod
     def of(cls, source: Any) -> Trace:
-        """Read the columns of ``source``, and decode their kinds and labels."""
+        """Read the columns of ``source``."""
         if isinstance(source, Trace):
             return source
         source = columns_of(trace_of(source), "trace")
         node = np.asarray(column(source, "node"), dtype=np.int64)
-        seen = int(node[node != NO_NODE].max(initial=-1)) + 1
+        seen = 0 if source.get("names") is not None else int(node[node != NO_NODE].max(initial=-1)) + 1
         names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))
         return cls(
             time=np.asarray(column(source, "time"), dtype=np.float64),
-            kind=_decode(column(source, "kind"), column(source, "kinds", ())),
+            kind=TextColumn.of(column(source, "kind"), column(source, "kinds", ())),
             node=node,
             peer=np.asarray(column(source, "peer"), dtype=np.int64),
             id=np.asarray(column(source, "id"), dtype=np.uint64),
-            label=_decode(column(source, "label"), column(source, "labels", ())),
+            label=TextColumn.of(column(source, "label"), column(source, "labels", ())),
             names=names,
         )
 
     def name(self, node: int) -> str:
         """Return the name of a node."""
         return self.names[node] if 0 <= node < len(self.names) else f"n{node}"
-
-
-def _decode(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
-    """Look up ``codes`` in the table ``words``. Codes that are strings already are returned unchanged."""
-    codes = np.asarray(codes)
-    if codes.dtype.kind in "UO":
-        return np.asarray(codes, dtype=np.str_)
-    table = np.asarray([*words, ""], dtype=np.str_)
-    return np.asarray(table[np.minimum(codes.astype(np.int64), len(table) - 1)], dtype=np.str_)

@@ -73,8 +73,12 @@ class Lines:
 
 def messages_of(rows: Trace, begin: float, end: float, lanes: list[int], labels: Collection[str] | None) -> Messages:
     """Return the messages between the nodes in ``lanes`` that are in flight at any time from ``begin`` to ``end``."""
-    sends = np.flatnonzero(np.isin(rows.kind, ["send", "duplicate"]))
-    fates = np.flatnonzero(np.isin(rows.kind, ["deliver", "drop"]))
+    # Matching sends with their fates sorts them, so first leave out those that cannot touch the window.
+    sends = np.flatnonzero(rows.kind.among("send", "duplicate") & (rows.time <= end))
+    is_fate, is_early = rows.kind.among("deliver", "drop"), rows.time < begin
+    sends = sends[~np.isin(rows.id[sends], rows.id[is_fate & is_early])]
+    fates = np.flatnonzero(is_fate & ~is_early)
+    fates = fates[np.isin(rows.id[fates], rows.id[sends])]
     last = float(rows.time.max(initial=0.0))
     fate = np.full(len(sends), -1, np.int64)
     if len(fates) and len(sends):

@@ -39,15 +39,15 @@ def ordered_trace(source: Any) -> records.Trace:
     if isinstance(source, records.Trace) and tuple(source.columns["kinds"]) == KINDS:
         return source
     rows = _records.Trace.of(source)
-    if unknown := sorted(set(np.unique(rows.kind).tolist()) - set(KINDS)):
+    if unknown := sorted(rows.kind.counts().keys() - set(KINDS)):
         raise ParameterError("trace", unknown, f"kinds of row out of {', '.join(KINDS)}")
-    labels, label = np.unique(rows.label, return_inverse=True)
+    labels, label = np.unique(rows.label[:], return_inverse=True)
     codes = {kind: code for code, kind in enumerate(KINDS)}
     cause = _records.column(_records.columns_of(source, "trace"), "cause", np.zeros(len(rows.id)))
     return records.Trace(
         {
             "time": rows.time,
-            "kind": np.asarray([codes[it] for it in rows.kind.tolist()], np.uint8),
+            "kind": np.asarray([codes[it] for it in rows.kind[:].tolist()], np.uint8),
             "node": rows.node.astype(np.uint32),
             "peer": rows.peer.astype(np.uint32),
             "id": rows.id,

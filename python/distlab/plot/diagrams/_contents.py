@@ -30,7 +30,7 @@ class TraceWords:
     source : Trace or mapping
         The trace as it was recorded: a guest of a system has the words of its own part, and not those of its host.
     rows : Trace
-        Its decoded rows.
+        Its rows.
     """
 
     def __init__(self, source: Any, rows: Trace) -> None:
@@ -41,8 +41,9 @@ class TraceWords:
     def kind_names(self) -> dict[str, str]:
         """Return a distinct name for each kind of message. Kinds that share a name have themselves in parentheses."""
         rows, names = self._rows, defaultdict[str, set[str]](set)
-        is_sent = np.isin(rows.kind, ["send", "duplicate"])
-        for node, kind in set(zip(rows.node[is_sent].tolist(), rows.label[is_sent].tolist(), strict=True)):
+        sent, labels = np.flatnonzero(rows.kind.among("send", "duplicate")), rows.label.words
+        for pair in np.unique(rows.node[sent] * len(labels) + rows.label.codes[sent].astype(np.int64)).tolist():
+            node, kind = pair // len(labels), str(labels[pair % len(labels)])
             names[kind].add(self._vocabulary.message(rows.name(node), kind, None).name)
         joined = {kind: " or ".join(sorted(names[kind])) for kind in names}
         uses = Counter(joined.values())

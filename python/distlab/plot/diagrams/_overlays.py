@@ -117,7 +117,7 @@ def draw_cuts(ax: Axes, cuts: list[DrawnCut], rows: Trace, order: Causality, lan
 
 def _draw_in_flight(ax: Axes, cut: DrawnCut, rows: Trace, order: Causality, lanes: list[int]) -> None:
     """Highlight the messages that are sent inside a cut and received outside. Other arrows may cross its line twice."""
-    delivery = np.flatnonzero((rows.kind == "deliver") & (order.send >= 0))
+    delivery = np.flatnonzero(rows.kind.among("deliver") & (order.send >= 0))
     send = order.send[delivery]
     source, target = order.node[send], order.node[delivery]
     lane = np.full(len(order.nodes), np.nan)

@@ -251,7 +251,7 @@ def active_nodes(
     """Return those of the nodes that have a message, a request or an outage in a window; all if none has a message."""
     rows = Trace.of(trace)
     messages = messages_of(rows, *window, _lanes(rows, nodes), labels)
-    requests = rows.node[(rows.kind == "call") & (rows.time >= window[0]) & (rows.time <= window[1])]
+    requests = rows.node[rows.kind.among("call") & (rows.time >= window[0]) & (rows.time <= window[1])]
     active = {*messages.source.tolist(), *messages.target.tolist(), *requests.tolist(), *_nodes_out(rows, window)}
     return [rows.name(node) for node in _lanes(rows, nodes) if node in active or not len(messages.row)]
 
@@ -288,9 +288,9 @@ def _dropped_text(trace: Any, rows: Trace, begin: float) -> str | None:
 
 def _colours(rows: Trace, shown: NDArray[np.str_]) -> dict[str | None, str]:
     """Return the colours of the whole trace, so that its windows agree, unless a label in ``shown`` would have none."""
-    sent = rows.label[np.isin(rows.kind, ["send", "duplicate"])]
+    sent, visible = rows.label.counts(rows.kind.among("send", "duplicate")), set(shown.tolist())
     colours = colours_of(sent)
-    return colours if set(shown.tolist()) <= colours.keys() else colours_of(sent[np.isin(sent, shown)])
+    return colours if visible <= colours.keys() else colours_of(Counter({kind: sent[kind] for kind in visible}))
 
 
 def _figure_size(lanes: int, *, has_contents: bool) -> tuple[float, float]:
@@ -340,14 +340,21 @@ def _notes(
     rows: Trace, words: TraceWords, lanes: list[int], window: tuple[float, float], chosen: Collection[str] | None
 ) -> dict[int, _Note]:
     """Return the notes to mark, by their rows. A note without words is left out, unless it is in ``chosen``."""
-    is_shown = (rows.kind == "note") & (rows.time >= window[0]) & (rows.time <= window[1]) & np.isin(rows.node, lanes)
+    shown = _events_in(rows, window, lanes)
+    shown = shown[rows.kind[shown] == "note"]
     if chosen is not None:
-        is_shown &= np.isin(rows.label, list(chosen))
+        shown = shown[np.isin(rows.label[shown], list(chosen))]
     lane_of, notes = {node: lane for lane, node in enumerate(lanes)}, {}
-    for row in np.flatnonzero(is_shown).tolist():
+    for row in shown.tolist():
         if text := words.note(row) or ("" if chosen is None else str(rows.label[row])):
             notes[row] = text, (float(rows.time[row]), float(lane_of[int(rows.node[row])]))
     return notes
+
+
+def _events_in(rows: Trace, window: tuple[float, float], lanes: list[int]) -> NDArray[np.intp]:
+    """Return the rows of some nodes within a window."""
+    inside = np.flatnonzero((rows.time >= window[0]) & (rows.time <= window[1]))
+    return inside[np.isin(rows.node[inside], lanes)]
 
 
 def _arrow_labels(
@@ -417,7 +424,7 @@ def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, 
         if gap is not None:
             style.notice(ax, gap)
         return
-    times = rows.time[rows.kind != "start"]
+    times = rows.time[~rows.kind.among("start")]
     if getattr(trace, "level", None) == "off" and not len(rows.time):
         reason = TRACE_OFF.format("full")
     elif not len(times) or not times.any():
@@ -440,7 +447,7 @@ def _checked_filters(
     _check_names("kinds", kinds, MARKS)
     for parameter, chosen in (("labels", labels), ("notes", notes)):
         if chosen is not None:
-            _check_names(parameter, chosen, sorted(set(rows.label.tolist())))
+            _check_names(parameter, chosen, sorted(rows.label.counts()))
     return kinds
 
 
@@ -455,9 +462,11 @@ def _check_names(parameter: str, given: Any, known: Collection[str]) -> None:
 def lamport_timestamps(rows: Trace, order: Causality) -> NDArray[np.float64]:
     """Return the Lamport timestamp of each row. A duplicate takes that of its node's previous event, or 0."""
     found = order.lamport.astype(np.float64)
-    for i in np.flatnonzero(rows.kind == "duplicate"):
-        before = found[:i][(rows.node[:i] == rows.node[i]) & (rows.kind[:i] != "drop")]
-        found[i] = before[-1] if len(before) else 0.0
+    is_copy = rows.kind.among("duplicate")
+    is_event = ~rows.kind.among("duplicate", "drop")
+    for node in set(rows.node[is_copy].tolist()):
+        copies, events = (np.flatnonzero(mask & (rows.node == node)) for mask in (is_copy, is_event))
+        found[copies] = np.append(0.0, found[events])[np.searchsorted(events, copies)]
     return found
 
 
@@ -490,7 +499,7 @@ def lane_breaks(rows: Trace, trace: Any = None) -> list[tuple[int, int, int, str
     """
     found: list[tuple[int, int, int, str]] = []
     begun = {rows.names.index(node): (0, state) for node, state in _earlier_outages(trace).items() if len(rows.time)}
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NO_NODE)).tolist():
+    for i in np.flatnonzero(rows.kind.among("crash", "pause", "resume", *UP) & (rows.node != NO_NODE)).tolist():
         node, kind = int(rows.node[i]), str(rows.kind[i])
         if node in begun:
             since, state = begun.pop(node)
@@ -538,7 +547,7 @@ def _draw_lanes(ax: Axes, trace: Any, rows: Trace, lanes: list[int], begin: floa
             ax.hlines(*zip(*drawn, strict=True), **look)
         for lane, start, stop in drawn if len(drawn) <= MAX_LANE_LABELS else ():
             ax.plot([start, stop], [lane, lane], **look)
-    crashed = np.flatnonzero((rows.kind == "crash") & (rows.time >= begin) & (rows.time <= end))
+    crashed = np.flatnonzero(rows.kind.among("crash") & (rows.time >= begin) & (rows.time <= end))
     crashed = crashed[np.isin(rows.node[crashed], lanes)]
     if len(crashed):
         y = [lanes.index(int(it)) for it in rows.node[crashed]]
@@ -559,16 +568,15 @@ def _draw_marks(
 
     Return whether the window has an event of these kinds, or a fault.
     """
-    inside = (rows.time >= window[0]) & (rows.time <= window[1]) & np.isin(rows.node, lanes)
+    inside = _events_in(rows, window, lanes)
+    inside_kinds = rows.kind[inside]
     for kind in kinds:
         marker, colour, name = MARKS[kind]
-        here = list(notes) if kind == "note" else np.flatnonzero(inside & (rows.kind == kind)).tolist()
+        here = list(notes) if kind == "note" else inside[inside_kinds == kind].tolist()
         if here:
             y, size = [lanes.index(int(rows.node[row])) for row in here], scale * (6.0 if kind == "note" else 3.5)
             ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
-    return not _nodes_out(rows, window).isdisjoint(lanes) or bool(
-        (inside & np.isin(rows.kind, [*kinds, "fault"])).any()
-    )
+    return not _nodes_out(rows, window).isdisjoint(lanes) or bool(np.isin(inside_kinds, [*kinds, "fault"]).any())
 
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:

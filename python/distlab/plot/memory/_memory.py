@@ -343,7 +343,8 @@ def reference_pattern(
     ax = given.axes(ax, (6.4, 3.6))
     groups = [("data", style.BLUE, codes == 0)] if kinds is None else _by_kind(codes)
     for label, colour, chosen in groups:
-        cells = np.unique(column[chosen] * len(pages) + rows[chosen])
+        cells = np.sort(column[chosen] * len(pages) + rows[chosen])
+        cells = cells[np.diff(cells, prepend=-1) > 0]  # np.unique hashes integers, which takes ten times as long
         times = (cells // len(pages) + 0.5) * length / columns
         size = float(np.clip(400 / max(len(pages), columns), 0.6, 4))
         shown = label if kinds is not None else None

@@ -85,9 +85,9 @@ def traced_faults(trace: Any, until: float, *, detailed: bool) -> list[FaultInte
     open_nodes: dict[tuple[str, str], float] = {}
     open_network: list[tuple[float, str]] = []
     first: dict[int, int] = {}
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP])).tolist():
+    for i in np.flatnonzero(rows.kind.among("crash", "pause", "resume", *UP)).tolist():
         first.setdefault(int(rows.node[i]), i)
-    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", "fault", *UP])).tolist():
+    for i in np.flatnonzero(rows.kind.among("crash", "pause", "resume", "fault", *UP)).tolist():
         time, kind, label = float(rows.time[i]), str(rows.kind[i]), str(rows.label[i])
         name = rows.name(int(rows.node[i]))
         begin = first.get(int(rows.node[i]), i)
@@ -168,10 +168,10 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
     taken: list[str] = []
     terms: list[int] = []
     last: dict[int, tuple[str, int]] = {}
-    actors = np.unique(rows.node[(rows.kind == "note") & np.isin(rows.label, known)])
+    actors = np.unique(rows.node[rows.kind.among("note") & rows.label.among(*known)])
     if not len(actors) and known == LEADERSHIP and timeline_of(trace):
         return Run.of(trace).role_changes()
-    changes = np.isin(rows.kind, ["note", "crash", "pause", "resume", *UP]) & np.isin(rows.node, actors)
+    changes = rows.kind.among("note", "crash", "pause", "resume", *UP) & np.isin(rows.node, actors)
     for i in np.flatnonzero(changes):
         kind, node, label = str(rows.kind[i]), int(rows.node[i]), str(rows.label[i])
         role, term = last.get(node, (known[0], 0))

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Mapping
 from itertools import cycle
 from typing import TYPE_CHECKING, Any, cast
 
-import numpy as np
-
 from ... import units
 from ..._support._expect import FLAG, MAPPING, NONE, expect, instance_of
 from ...cluster import Cluster
-from ...cluster.nodes.portrait import LogSummary, NodeSummary
+from ...cluster.nodes.portrait import TAIL, LogSummary, NodeSummary
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._fitting import NARROW
@@ -77,7 +76,7 @@ def cluster_ring(
     expect(FLAG, logs=logs)
     given.check_common(ax)
     names = [name for name in cluster._view.names if cluster._host_of(name) == name]
-    summaries = {name: cluster.node_summary(name) for name in names}
+    summaries = {name: cluster._shown_summary(name, TAIL) for name in names}
     with_logs = [name for name in cluster.nodes if summaries[name].log is not None] if logs else []
     columns = _node_columns.columns_of(summaries)
     wider = _node_columns.extra_width(columns)
@@ -220,7 +219,7 @@ def _draw_messages(
 ) -> None:
     waiting: list[Any] = cluster._view.pending()
     in_flight = [row for row in waiting if row["kind"] == "message" and positions[row["src"]] != positions[row["dst"]]]
-    colours = colours_of(np.asarray([row["label"] for row in in_flight], np.str_)) if in_flight else {}
+    colours = colours_of(Counter(row["label"] for row in in_flight))
     tails: dict[str, list[tuple[float, float]]] = {}
     shaft = 0.3 if style.is_narrow(ax, NARROW) else 0.2
     for row in in_flight:

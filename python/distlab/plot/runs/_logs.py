@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from ... import units
 from ..._support._expect import FLAG, INTEGER, NONE, expect
-from ...cluster.nodes.portrait import LogSummary
+from ...cluster import Cluster
+from ...cluster.nodes.portrait import LOG_TAIL, TAIL, LogSummary
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style
@@ -19,9 +20,6 @@ if TYPE_CHECKING:
 
 #: Colours for groups of entries, such as terms. Adjacent colours are distinct, also for colour-blind readers.
 GROUPS = ("#8C8C8C", "#2BB389", "#CC79A7", "#56B4E9", "#D9C22E", "#5B4DB2", "#E08A5B")
-
-MAX_ENTRIES = 400
-"""Maximum number of entries of one log that are drawn by default."""
 
 
 @literal_text
@@ -77,9 +75,11 @@ def logs(
     given.check_common(ax, seed)
     found = _logs_of(source)
     end = max(it.last for it in found.values()) if last is None else units.count(last, "last")
-    begin = max(1, end - MAX_ENTRIES + 1) if first is None else units.count(first, "first")
+    begin = max(1, end - LOG_TAIL + 1) if first is None else units.count(first, "first")
     if begin > max(end, 1):
         raise ParameterError("first", first, f"an index up to {end}")
+    if isinstance(source, Cluster):
+        found = {name: _covering(source, name, log, begin, end) for name, log in found.items()}
     columns = max(end - begin + 1, 1)
     is_empty = all(it.last < begin for it in found.values())
     width = 6.4 if is_empty else min(max(1.2 + (0.8 if words else 0.36) * columns, 3.4), 16.0)
@@ -106,8 +106,9 @@ def logs(
 
 
 def _logs_of(source: Any) -> dict[str, LogSummary]:
-    if callable(getattr(source, "node_summary", None)):
-        summaries = {name: source.node_summary(name).log for name in source.nodes}
+    """Return each log by its name. Those of a cluster may have only their last entries."""
+    if isinstance(source, Cluster):
+        summaries = {name: source._shown_summary(name, TAIL).log for name in source.nodes}
         found = {name: log for name, log in summaries.items() if log is not None}
     elif isinstance(source, Mapping):
         found = {str(name): _log_of(it) for name, it in source.items()}
@@ -117,6 +118,14 @@ def _logs_of(source: Any) -> dict[str, LogSummary]:
         allowed = "a cluster whose nodes have logs with terms, or the terms of your own logs, as in {'n0': [1, 1, 2]}"
         raise ParameterError("source", source, allowed)
     return found
+
+
+def _covering(cluster: Cluster, node: str, tail: LogSummary, begin: int, end: int) -> LogSummary:
+    """Return a node's log with its entries from ``begin`` to ``end``. They are read if they are not in its ``tail``."""
+    if tail.start <= max(begin, tail.first):
+        return tail
+    wanted = slice(max(begin - tail.first, 0), max(end + 1 - tail.first, 0))
+    return cluster._shown_summary(node, wanted).log or tail
 
 
 def _log_of(given: Any) -> LogSummary:
@@ -146,8 +155,8 @@ def draw_boxes(
     if log.first > first:
         width = x(min(log.first, last + 1)) - x(first)
         ax.add_patch(Rectangle((x(first), y), width, size, facecolor="white", edgecolor=style.GREY, hatch="////"))
-    for index in range(max(log.first, first), min(log.last, last) + 1):
-        group, content = log.entries[index - log.first]
+    for index in range(max(log.start, first), min(log.last, last) + 1):
+        group, content = log.entries[index - log.start]
         colour, committed = GROUPS[group % len(GROUPS)], index <= log.committed
         appearance: dict[str, Any] = {
             "facecolor": colour if committed else "white",

@@ -176,7 +176,7 @@ class _Rows:
         self.is_truncated = bool(dropped) if covered > 0 or not timeline else bool(timeline["dropped"])
         self.reporting = set(timeline["node"][timeline["role"] > 0].tolist()) if timeline else set()
         self.noted: dict[str, set[str]] = {}
-        for at in np.flatnonzero(self.rows.kind == "note").tolist():
+        for at in np.flatnonzero(self.rows.kind.among("note")).tolist():
             if self._counts(at):
                 self.noted.setdefault(self.rows.name(int(self.rows.node[at])), set()).add(str(self.rows.label[at]))
 

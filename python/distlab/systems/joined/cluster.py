@@ -487,8 +487,8 @@ class System(Cluster):
     def node_summary(self, node: str) -> NodeSummary:
         return views.summary_of(self, node)
 
-    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
-        return views.summary_of(self, node, known)
+    def _partial_summary(self, node: str, entries: slice, known: LogSummary | None) -> NodeSummary:
+        return views.summary_of(self, node, entries, known)
 
     def _verbs_of(self, node: str) -> Mapping[str, Verb]:
         return views.verbs_of(self, node)

@@ -29,10 +29,10 @@ def _columns(system: System, part: Any) -> dict[str, int]:
     return {node: first + 1 for node in part._world.names if node not in clients}
 
 
-def summary_of(system: System, node: str, known: LogSummary | None = None) -> NodeSummary:
+def summary_of(system: System, node: str, entries: slice | None = None, known: LogSummary | None = None) -> NodeSummary:
     """Return the summary of a node, with the names and the column that it has in the system."""
     part, name = system._locate(node)
-    summary: NodeSummary = part.node_summary(name) if known is None else part._summary_since(name, known)
+    summary: NodeSummary = part.node_summary(name) if entries is None else part._shown_summary(name, entries, known)
     return replace(
         summary,
         votes={f"{part._part_name}.{peer}": vote for peer, vote in summary.votes.items()},

@@ -393,10 +393,10 @@ class Raft(LeaderCluster):
         >>> raft.node_summary("n0").votes
         {'n0': True, 'n1': None, 'n2': None}
         """
-        return portrait(self, node)
+        return portrait(self, node, slice(None))
 
-    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
-        return portrait(self, node, known)
+    def _partial_summary(self, node: str, entries: slice, known: LogSummary | None) -> NodeSummary:
+        return portrait(self, node, entries, known)
 
     def _sketch(self, node: str) -> Any:
         facts = self._world.status(node)

@@ -29,8 +29,8 @@ PARTS: Mapping[str, Any] = {"state": {"raft": {"server": _SERVER}}, "disk": {"ra
 """The parts of a server's state that its ``NodeSummary`` needs besides log entries. They do not grow with the log."""
 
 
-def portrait(raft: Raft, node: str, known: LogSummary | None = None) -> NodeSummary:
-    """Return the displayed summary of a server (term, votes, log) or client, without log entries in ``known``."""
+def portrait(raft: Raft, node: str, wanted: slice, known: LogSummary | None = None) -> NodeSummary:
+    """Return the summary of a client, or of a server with the ``wanted`` log entries that ``known`` lacks."""
     if node not in raft.nodes:
         return plain_portrait(raft, node)
     live, disk = raft._world.state(node, PARTS)
@@ -41,7 +41,10 @@ def portrait(raft: Raft, node: str, known: LogSummary | None = None) -> NodeSumm
     role, first = server["role"], disk["log"]["first"]
     peers = role["leader"]["peers"] if isinstance(role, Mapping) else []
     role = "leader" if isinstance(role, Mapping) else role
-    kept, entries = _entries(raft, node, first, known)
+    last = raft._world.status(node)["last_index"]
+    indices = range(first, last + 1)[wanted]
+    is_known = _is_unchanged(known, indices, disk["term"])
+    start, entries = (indices.stop, []) if is_known else _entries(raft, node, first, indices, known)
     log = LogSummary(
         entries=entries,
         first=first,
@@ -49,9 +52,9 @@ def portrait(raft: Raft, node: str, known: LogSummary | None = None) -> NodeSumm
         applied=max(server["applied"], first - 1),
         unit="term",
         words=words,
-        kept=kept,
+        kept=start - first,
     )
-    facts = {"term": disk["term"], "voted for": disk["voted_for"], "leader": server["leader"], "last index": log.last}
+    facts = {"term": disk["term"], "voted for": disk["voted_for"], "leader": server["leader"], "last index": last}
     if live is not None:
         facts |= {"committed": log.committed, "applied": log.applied}
     if peers:
@@ -71,22 +74,35 @@ def portrait(raft: Raft, node: str, known: LogSummary | None = None) -> NodeSumm
     )
 
 
-def _entries(raft: Raft, node: str, first: int, known: LogSummary | None) -> tuple[int, list[tuple[int, Any]]]:
-    """Return the number of leading entries that are unchanged since ``known``, and the entries after them.
+def _is_unchanged(known: LogSummary | None, wanted: range, term: int) -> bool:
+    """Return whether ``known`` has all ``wanted`` entries. Only a leader of a later term replaces one of this term."""
+    if known is None or not known.entries or known.start > wanted.start:
+        return False
+    return known.last == wanted.stop - 1 and known.entries[-1][0] == term
+
+
+def _entries(
+    raft: Raft, node: str, first: int, wanted: range, known: LogSummary | None
+) -> tuple[int, list[tuple[int, Any]]]:
+    """Return an index, and the ``wanted`` entries from there on. The earlier ones are unchanged since ``known``.
 
     A log changes only by truncation and appending, and a truncated entry never returns. So if one entry is unchanged,
     all earlier ones are too. The search for such an entry starts at the end and doubles its step.
     """
-    known = known if known is not None and known.first <= first else LogSummary(first=first)
-    index, step = known.last + 1, 1
-    while True:
-        index, step = max(index - step, first), 2 * step
-        kept = index - first
-        parts = {"disk": {"raft": {"log": {"entries": slice(kept, None)}}}}
+
+    def read(start: int) -> list[tuple[int, Any]]:
+        parts = {"disk": {"raft": {"log": {"entries": slice(start - first, wanted.stop - first)}}}}
         found = raft._world.state(node, parts)[1]["raft"]["log"]["entries"]
-        entries = [(entry["term"], entry["command"]) for entry in found]
-        if not kept or (entries and entries[0] == known.entries[index - known.first]):
-            return kept, entries
+        return [(entry["term"], entry["command"]) for entry in found]
+
+    if known is not None and known.start <= wanted.start:
+        index, step = min(known.last, wanted.stop - 1), 1
+        while index > wanted.start:
+            entries = read(index)
+            if entries and entries[0] == known.entries[index - known.start]:
+                return index, entries
+            index, step = index - step, 2 * step
+    return wanted.start, read(wanted.start)
 
 
 def _votes(raft: Raft, node: str, server: Mapping[str, Any]) -> dict[str, bool | None]:

@@ -5,9 +5,8 @@ A lane has at most one step in a row, and labels end before the next step of the
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-
-import numpy as np
 
 from ...checkers.story import StoryStep
 from ...plot.common._kind_colours import colours_of
@@ -64,7 +63,7 @@ def effects(step: StoryStep, limit: int) -> list[str]:
 
 def _styles(labels: Sequence[str]) -> dict[str, str]:
     """Return the inline style of each kind of message: its colour in plots, adapted to the page's theme."""
-    colours = colours_of(np.asarray(labels, np.str_))
+    colours = colours_of(Counter(labels))
     return {it: f"color:color-mix(in oklab,{colours.get(it, GREY)} 70%,var(--ink))" for it in labels}
 
 

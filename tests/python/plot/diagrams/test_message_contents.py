@@ -2,9 +2,9 @@
 
 import itertools
 import pickle
+from collections import Counter
 
 import matplotlib.pyplot as plt
-import numpy as np
 import pytest
 
 import distlab as dl
@@ -231,15 +231,15 @@ def test_the_oldest_contents_are_evicted():
 @pytest.mark.parametrize("kinds", [*TOGETHER, "mine yours theirs ours"], ids=lambda it: it[:24])
 def test_a_kind_keeps_its_colour_whatever_else_is_in_the_plot(kinds):
     kinds = kinds.split()
-    alone = {it: colours_of(np.array([it]))[it] for it in kinds}
-    assert colours_of(np.array(kinds)) == alone
+    alone = {it: colours_of(Counter([it]))[it] for it in kinds}
+    assert colours_of(Counter(kinds)) == alone
     assert len(set(alone.values())) == len(kinds)
 
 
 def test_kinds_with_one_usual_colour_differ_where_they_meet():
-    usual = {it: colours_of(np.array([it]))[it] for kinds in TOGETHER for it in kinds.split()}
+    usual = {it: colours_of(Counter([it]))[it] for kinds in TOGETHER for it in kinds.split()}
     first, second, *_ = (it for it in usual if usual[it] == usual["prepare"])
-    found = colours_of(np.array([first, second, second]))
+    found = colours_of(Counter([first, second, second]))
     assert found[second] == usual[second] != found[first]
 
 
