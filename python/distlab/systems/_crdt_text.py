@@ -8,7 +8,7 @@ from typing import Any
 from .. import units
 from ._readable import id_text, pairs, short
 
-__all__ = ["message_text", "state_facts"]
+__all__ = ["message_text", "state_facts", "update_count"]
 
 MAX_TEXT = 120
 """The maximum length of the text of a state in a message."""
@@ -32,6 +32,11 @@ def state_facts(kind: str, replica: Mapping[str, Any]) -> dict[str, Any]:
     else:
         facts = {"characters": len(fields["tree"]), "tombstones": len(fields["deleted"])}
     return facts | {"seen": _seen(replica["seen"])}
+
+
+def update_count(replica: Mapping[str, Any]) -> int:
+    """Return the number of updates that a replica has seen."""
+    return sum(_seen(replica["seen"]).values())
 
 
 def message_text(kind: str, variant: str, fields: Any) -> str:

@@ -17,14 +17,14 @@ from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.hardware import at_least, state
 from ..cluster.network import Disk, Network
-from ..cluster.nodes.portrait import NodeSummary
+from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..cluster.options import ClusterOptions
 from ..cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
 from ..cluster.workloads.workload import Load, Workload
 from ..errors import ParameterError, ParameterTypeError
 from ..traffic.trace import RequestTrace
 from ..units import Duration
-from ._crdt_text import message_text, state_facts
+from ._crdt_text import message_text, state_facts, update_count
 from ._limits import allow_recovery, identical, limited_names
 from ._readable import ReadableCluster, ReadableState
 from ._words.crdt import WORDS
@@ -65,6 +65,16 @@ MUTANT_SCENARIOS = {
     "skip_causal_order": MutantScenario({"kind": "mv-register", "ship": "operations"}),
     "send_before_sync": MutantScenario({"ship": "operations", "disk": Disk(sync="20ms")}, within=("crash",)),
 }
+
+
+_BEYOND_SHOWN = slice(1_000, 1_001)
+_GROWING = {
+    "or_set": {"elements": _BEYOND_SHOWN},
+    "two_phase_set": {"added": _BEYOND_SHOWN},
+    "rga": {"tree": _BEYOND_SHOWN},
+}
+_SIZE_PARTS = {"state": {"crdt": {"replica": {"seen": True, "state": _GROWING}}}}
+"""The updates that a replica has seen, and one of its elements if it has too many for a view to read its value."""
 
 
 @Rules(causal=refused(needs(ship="operations")))
@@ -263,6 +273,15 @@ class Crdt(ReadableCluster):
         value = plain.facts["value"]
         text = "{" + ", ".join(sorted(map(repr, value))) + "}" if isinstance(value, set) else repr(value)
         return replace(plain, facts={**plain.facts, "value": text if len(text) <= 60 else text[:57] + "..."})
+
+    def _partial_summary(self, node: str, entries: slice, known: LogSummary | None) -> NodeSummary:
+        live, _ = self._world.state(node, _SIZE_PARTS)
+        replica = live and live["crdt"]["replica"]
+        if not replica or not any(items for fields in replica["state"].values() for items in fields.values()):
+            return self.node_summary(node)
+        updates = update_count(replica)  # the status would have the whole value
+        facts = {"updates": updates, "value": "too large to show"}
+        return NodeSummary(badge=str(updates) if updates < 100_000 else "", facts=facts)
 
     def _usable(self, _options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
         """Return the columns of a trace of which this type can replay no value."""

@@ -184,10 +184,10 @@ return v.times.map((time) => {
   return {
     time: course.timeOf(position), position, cuts: recording.cutsAt(at).map(([a, b]) => [name(a), name(b)]),
     nodes: recording.names.map((_, node) => {
-      const log = recording.logAt(node, at);
+      const log = recording.logAt(node, at), start = log && Math.max(log.first, log.last - 399);
       return {
         ...recording.stateOf(node, at), timers: recording.timersAt(node, at),
-        log: log && { first: log.first, entries: Array.from({ length: log.last - log.first + 1 }, (_, i) => entry(log, log.first + i)) },
+        log: log && { first: log.first, entries: Array.from({ length: log.last - start + 1 }, (_, i) => entry(log, start + i)) },
       };
     }),
     flying: recording.flyingAt(at, time).filter((it) => !it.over).map(({ message, share }) => {
@@ -213,7 +213,7 @@ def scene_matches(scene, cluster):
         whole = [[key, str(it)] for key, it in face.facts.items() if isinstance(it, int) and not isinstance(it, bool)]
         assert [it for it in node["facts"] if it in whole] == whole
         if face.log is not None:
-            words = [[group, face.log.words(it)] for group, it in face.log.entries]
+            words = [[group, face.log.words(it)] for group, it in face.log.entries[-400:]]
             assert node["log"] == {"first": face.log.first, "entries": words}
             assert (node["committed"], node["applied"]) == (face.log.committed, face.log.applied)
         due = {}
@@ -242,6 +242,26 @@ def test_the_displayed_state_matches_the_core_at_any_time(tmp_path, name):
     payload = dl.player(make(), until=until).payload
     for time, scene in zip(times, in_node(tmp_path, SCENES, payload=payload, times=times, branch=0), strict=True):
         scene_matches(scene, plain.run(until=time))
+
+
+@needs_node
+@pytest.mark.parametrize("system", [dl.Raft, dl.Paxos])
+@pytest.mark.parametrize("lost", [5, 500])
+def test_the_ends_of_long_logs_match_the_core_while_they_are_replaced(tmp_path, system, lost):
+    cluster = system(3, seed=1).run(until="1s")
+    cluster.workload(clients=4, reads=0, limit=600)
+    old = cluster.run(until="5s").leader
+    cluster.isolate(old)
+    for value in range(lost):
+        cluster.propose(old, ("put", "lost", value))
+    cluster.run(until="5.9s").workload(clients=1, reads=0, limit=10)
+    cluster.run(until="6s").at("6.01s").heal()
+    before = cluster.node_summary(old).log
+    times = [6 + step / 50 for step in range(20)]
+    payload = dl.player(cluster, until="6.5s").payload
+    for time, scene in zip(times, in_node(tmp_path, SCENES, payload=payload, times=times, branch=0), strict=True):
+        scene_matches(scene, cluster.run(until=time))
+    assert len(before.entries) > 600 and cluster.node_summary(old).log.entries[600:] != before.entries[600:]
 
 
 @pytest.mark.thorough
