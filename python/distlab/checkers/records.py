@@ -735,8 +735,8 @@ class Trace(Savable):
         Examples
         --------
         >>> import distlab as dl
-        >>> dl.Raft(3, seed=1).run_for("1s").trace.to_pandas()["node"].tolist()[:3]
-        ['n0', 'n1', 'n2']
+        >>> dl.Raft(3, seed=1).run_for("1s").crash("n0").trace.to_pandas().query("kind == 'crash'")["node"].tolist()
+        ['n0']
         """
         table = self._table(*_FIELDS)
         for name in "id", "cause":

@@ -127,8 +127,9 @@ export class Recording {
       // Only the end of a log is recorded, so an array can begin at any index: its base.
       const before = latest.get(log_node[row]),
         keep = before ? log_from[row] - before.base : -1;
-      let { backing, base } = keep >= 0 && keep <= before.backing.length ? before : { backing: [], base: log_from[row] };
-      if (keep >= 0 && keep < backing.length) backing = backing.slice(0, keep);
+      const continues = keep >= 0 && keep <= before.backing.length;
+      let { backing, base } = continues ? before : { backing: [], base: log_from[row] };
+      if (continues && keep < backing.length) backing = backing.slice(0, keep);
       for (let i = 0; i < log_count[row]; i++) backing.push(entry[next++]);
       const version = { backing, base, first: log_first[row], last: log_from[row] + log_count[row] - 1 };
       latest.set(log_node[row], version);
@@ -190,7 +191,7 @@ export class Recording {
     return found.sort((a, b) => (a.due === b.due ? 0 : a.due - b.due));
   }
 
-  /** Returns a node's log as its first and last index and an accessor for its last entries, or null if it has no log. */
+  /** Returns the first and last index of a node's log and an accessor for its last entries, or null without a log. */
   logAt(node, at) {
     const row = rowAt(this.logs.get(node), at);
     if (row < 0) return null;

@@ -15,7 +15,7 @@ export async function decode(payload) {
   if (payload.version !== 1) throw new Error(`data of version ${payload.version}, expected 1`);
   const names = Object.keys(payload.columns);
   const values = await Promise.all(names.map((name) => column(payload.columns[name])));
-  const data = { first_row: 0, ...payload, columns: undefined, ...Object.fromEntries(names.map((it, i) => [it, values[i]])) };
+  const data = { ...payload, columns: undefined, ...Object.fromEntries(names.map((it, i) => [it, values[i]])) };
   data.details = await Promise.all(
     payload.details.map(async (it) => ({
       ...it,
@@ -63,7 +63,8 @@ export function lamport(data) {
       continue;
     }
     const send = sendOf(data, i);
-    stamp[i] = last[node[i]] = data.lamport?.[i] ?? Math.max(last[node[i]], send < 0 ? 0 : stamp[send]) + 1;
+    const latest = Math.max(last[node[i]], send < 0 ? 0 : stamp[send]);
+    stamp[i] = last[node[i]] = data.lamport?.[i] ?? latest + 1;
   }
   return stamp;
 }

@@ -152,7 +152,7 @@ def test_every_system_keeps_its_caveats(name, kind):
 
 
 def test_every_other_member_that_gives_a_figure_warns():
-    raw_data = {"columns", "counts", "offered", "status", "only", "path", "unanswered"}
+    raw_data = {"columns", "counts", "offered", "status", "only", "path", "to_pandas", "unanswered"}
     covered = {word for name in readers("p99") for word in name.split(", ")}
     members = [(kind, name) for kind in (dl.Load, dl.Latency) for name in vars(kind) if not name.startswith("_")]
     others = [(kind, name) for kind, name in members if name not in raw_data | covered]

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab.widgets import _encode
 from distlab.widgets._picture import source
 from support.pictures import READY, TWO_FRAMES, Page, launched
 from support.spacetime_traces import many, raft
@@ -333,7 +334,7 @@ def test_it_draws_in_the_frame_of_a_notebook(browser, trace, monkeypatch):
     context.close()
 
 
-def test_data_and_selection_are_synchronized_with_the_model(browser, trace):
+def test_data_and_selection_are_synchronized_with_the_model(browser, trace, monkeypatch):
     context = browser.new_context(viewport={"width": 900, "height": 500})
     driven = Driven(context.new_page())
     driven.page.set_content('<div id="picture"></div>')
@@ -359,6 +360,15 @@ def test_data_and_selection_are_synchronized_with_the_model(browser, trace):
     driven.page.locator("canvas").focus()
     driven.page.keyboard.press("Escape")
     assert driven.page.evaluate("model.saved") == -1
+    monkeypatch.setattr(_encode, "MARGIN", 5)
+    late = int(np.flatnonzero(dl.causality(trace).position)[-20])
+    part = dl.spacetime(trace, window=(trace.columns["time"][late], trace.columns["time"][-1] + 1)).payload
+    driven.page.evaluate("([payload]) => model.change('payload', payload)", [part])
+    driven.page.evaluate("([row]) => model.change('selected', row)", [late])
+    assert 0 <= driven.ask("d.chosen") == late - part["first_row"] < late
+    driven.page.locator("canvas").focus()
+    driven.page.keyboard.press("n")
+    assert driven.page.evaluate("model.saved") > late
     driven.page.evaluate("([payload]) => model.change('payload', payload)", [second])
     assert driven.ask("d.sent.count") == 10
     driven.page.evaluate("model.change('payload', { version: 2 })")
