@@ -9,7 +9,7 @@ from ._history_columns import NO_STAMP
 if TYPE_CHECKING:
     from .history import History
 
-__all__ = ["SERIAL", "in_order", "with_tombstones"]
+__all__ = ["SERIAL", "in_order", "in_real_time_order", "with_tombstones"]
 
 SERIAL = (
     "serializable",
@@ -35,6 +35,33 @@ def in_order(history: History) -> tuple[int, ...] | None:
     stamps = [None if it == NO_STAMP else it for it in history._stamps.tolist()]
     order = history._for_spec(None).native.serial_order(stamps)
     return None if order is None else tuple(order)
+
+
+def in_real_time_order(history: History) -> tuple[int, ...] | None:
+    """Return a valid serial order that respects real time, and in which conflicts have the order of their timestamps.
+
+    Each transaction takes effect as early as its invocation and its earlier conflicts allow. The result is None if that
+    is after its response. Timestamps alone are not enough, since a read may have that of the last write it sees.
+    """
+    if (order := in_order(history)) is None:
+        return None
+    native = history._for_spec(None).native
+    numbers, accesses = native.numbers(), native.columns().get("accesses", ())
+    invoked, completed = numbers["invoked_index"].tolist(), numbers["completed_index"].tolist()
+    written: dict[str, int] = {}  # by key, the position among the events at which it was last written
+    accessed: dict[str, int] = {}
+    positions = {}
+    for row in order:
+        keys = [(repr(key), kind != "r") for kind, key, *_ in accesses[row]]
+        position = max([invoked[row], *((accessed if writes else written).get(key, 0) for key, writes in keys)])
+        if position >= completed[row]:
+            return None
+        for key, writes in keys:
+            accessed[key] = max(accessed.get(key, 0), position)
+            if writes:
+                written[key] = position
+        positions[row] = position
+    return tuple(sorted(order, key=positions.__getitem__))
 
 
 def with_tombstones(history: History) -> History | None:

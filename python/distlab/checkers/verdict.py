@@ -35,7 +35,7 @@ from ._run_facts import has_siblings
 from ._schedule_text import looks_like_a_schedule
 from .history import History, Operation
 from .records import table
-from .stamps import SERIAL, in_order, with_tombstones
+from .stamps import SERIAL, in_order, in_real_time_order, with_tombstones
 
 __all__ = ["MODELS", "Classification", "Edge", "Verdict", "check", "classify"]
 
@@ -533,7 +533,10 @@ def _check(
         versions = schedules.versions(history._schedule)
     began = time.perf_counter()
     is_plain = spec is None and initial is None and versions is None
-    if is_plain and model in SERIAL and (order := in_order(history)) is not None:
+    past = history._past if model in _WITHOUT_PAST_READS else None
+    checked = history if past is None else history._without_reads(past)
+    prove = in_order if model in SERIAL else in_real_time_order if model in _WITHOUT_PAST_READS else None
+    if is_plain and prove is not None and (order := prove(checked)) is not None:
         verdict = Verdict(
             True, model, "order of timestamps", len(order), time.perf_counter() - began, history, order=order
         )
@@ -545,8 +548,6 @@ def _check(
         return _of_all_locks(history, verdicts)
     spec = _resolve_spec(spec, history, model)
     initial = _initial_state(initial, spec, history)
-    past = history._past if model in _WITHOUT_PAST_READS else None
-    checked = history if past is None else history._without_reads(past)
     read = checked._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
     native_spec = own if initial is None else {"spec": own, "initial": initial}
