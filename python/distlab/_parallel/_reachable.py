@@ -6,6 +6,7 @@ It errs on one side: code that may reach state that a snapshot cannot see, such 
 from __future__ import annotations
 
 import dis
+import io
 import logging
 import pickle
 import random
@@ -41,6 +42,14 @@ UNTRUSTED_ATTRIBUTES = frozenset(("Hosts", "__globals__", "__subclasses__", "plo
 MAX_REFERENCES = 100_000
 """The size of a snapshot at which a comparison takes about as long as a batch of runs."""
 
+_TOO_MUCH = "your code refers to too much data to watch for changes"
+
+_MIN_TABLE = 16
+"""The fewest items of a container that counts as a table."""
+
+_BYTES_PER_REFERENCE = 10
+"""The bytes of a packed table that count as one reference."""
+
 _CACHE = type(cache(len))
 _ABSENT: Reference = ("item", "", ...)
 
@@ -73,19 +82,24 @@ def _declining_on_error() -> Iterator[None]:
 class Snapshot:
     """The state of all that some objects reach. Raises :class:`Declined` if a part of it cannot be observed.
 
-    With ``trusts_libraries``, the state that libraries keep for themselves does not count.
+    With ``trusts_libraries``, the state that libraries keep for themselves does not count. With ``packs_tables``, a
+    table counts as one object, which is about 30 times as fast but serves only :meth:`require_unchanged`.
     """
 
     @_declining_on_error()
-    def __init__(self, roots: Iterable[Any], *, trusts_libraries: bool = False) -> None:
+    def __init__(self, roots: Iterable[Any], *, trusts_libraries: bool = False, packs_tables: bool = False) -> None:
         self._states: list[tuple[Reached, list[Reference]]] = []
         self._generators, size = _global_generators(), 0
-        for reached in walker.walk(roots, _followed):
+        self._tables: dict[int, list[Reference]] = {}  # the packed states, by the id of their table
+        for reached in walker.walk(roots, lambda found: self._tables.get(id(found.value)) or _followed(found)):
             if not trusts_libraries:
                 _require_trusted(reached)
-            self._states.append((reached, state := _state(reached)))
+            if packs_tables and (packed := _packed(reached.value)):
+                self._tables[id(reached.value)] = packed
+                size += len(packed[0][2]) // _BYTES_PER_REFERENCE
+            self._states.append((reached, state := self._tables.get(id(reached.value)) or _state(reached)))
             if (size := size + len(state)) > MAX_REFERENCES:
-                raise Declined("your code refers to too much data to watch for changes")
+                raise Declined(_TOO_MUCH)
 
     @_declining_on_error()
     def require_unchanged(self) -> None:
@@ -107,7 +121,8 @@ class Snapshot:
     def _changes(self) -> Iterator[tuple[Reached, Reference, Reference]]:
         """Yield each object that has changed, with its first reference that differs: the old one and the new one."""
         for reached, state in self._states:
-            for old, new in zip_longest(state, _state(reached), fillvalue=_ABSENT):
+            present = _packed(reached.value) if id(reached.value) in self._tables else _state(reached)
+            for old, new in zip_longest(state, present, fillvalue=_ABSENT):
                 is_equal = type(old[2]) is type(new[2]) in ATOMS and old[2] == new[2]
                 if old[1] != new[1] or not (old[2] is new[2] or is_equal):
                     yield reached, old, new
@@ -327,3 +342,46 @@ def _state(reached: Reached) -> list[Reference]:
         with suppress(Exception):
             return [*state, ("native", "", pickle.dumps(value))]
     raise Declined(f"your code may change {_name(reached)}")
+
+
+def _packed(value: Any) -> list[Reference]:
+    """Return the state of a table: a pickle of its data, and the other objects in it. It is empty for another value."""
+    if type(value) not in (list, tuple, dict, defaultdict, set, frozenset) or len(value) < _MIN_TABLE:
+        return []
+    pickler = _TablePickler(file := _TableFile())
+    try:
+        pickler.dump((value.default_factory, dict(value)) if type(value) is defaultdict else value)
+    except RecursionError:
+        return []
+    return [("native", "", file.getvalue()), *walker.unnamed("item", pickler.others.values())]
+
+
+class _TableFile(io.BytesIO):
+    """Declines a table as soon as its pickle is too long, so that the rest costs nothing."""
+
+    def write(self, data: Any, /) -> int:
+        if self.tell() > MAX_REFERENCES * _BYTES_PER_REFERENCE:
+            raise Declined(_TOO_MUCH)
+        return super().write(data)
+
+
+class _TablePickler(pickle.Pickler):
+    """Writes built-in containers and users' plain objects by content, and others by identity. Runs no users' code."""
+
+    def __init__(self, file: _TableFile) -> None:
+        super().__init__(file, pickle.HIGHEST_PROTOCOL)
+        self.others: dict[int, Any] = {}
+        self._is_plain: dict[int, bool] = {}  # by the id of a class
+
+    def reducer_override(self, value: Any) -> Any:
+        if value is tuple:  # the constructor of the results below
+            return NotImplemented
+        kind = type(value)
+        if (is_plain := self._is_plain.get(id(kind))) is None:
+            base = next(filter(_is_native, kind.__mro__))
+            is_plain = self._is_plain[id(kind)] = base in (object, tuple) and not _library(value)
+        other = kind if is_plain else value
+        self.others[id(other)] = other
+        items = tuple.__getitem__(value, slice(None)) if issubclass(kind, tuple) else ()
+        content = (walker.attributes_of(value), items) if is_plain else None
+        return tuple, ((id(other),),), content
