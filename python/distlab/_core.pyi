@@ -422,6 +422,17 @@ class World:
     def workloads(self) -> list[dict[str, Any]]:
         """Return the workloads that were started, in the form that ``add_load`` takes."""
 
+    def workload(self, load: int) -> dict[str, Any]:
+        """Return one of the ``workloads``."""
+
+    def workload_count(self) -> int: ...
+    def workload_columns(self) -> dict[str, Any]:
+        """Return arrays with a row for each workload, in which 0 stands for a setting that it lacks.
+
+        They are ``client`` (the id of the first), ``from``, ``until``, ``limit``, ``rate``, ``first_value`` and
+        ``has_schedule``.
+        """
+
     def workload_schedule(self, load: int) -> dict[str, Any] | None:
         """Return the changing rate or the trace of a workload, in the form that ``add_load`` takes."""
 
@@ -673,8 +684,13 @@ class World:
     def node_load(self) -> NodeLoadColumns:
         """Return the load of each node over time."""
 
-    def outcomes(self, start: int = 0, part: int | None = None, *, end: int | None = None) -> OutcomeColumns:
-        """Return the times and outcomes of the operations in a range of indices. This is faster than ``history``."""
+    def outcomes(
+        self, start: int = 0, part: int | None = None, *, end: int | None = None, load: int | None = None
+    ) -> OutcomeColumns:
+        """Return the times and outcomes of the operations in a range of indices, or of one workload's among them.
+
+        This is faster than ``history``.
+        """
 
     def pool_routing(
         self, balancer: str, members: Sequence[dict[str, Any]], client_retries: int, keys: Sequence[str]

@@ -476,7 +476,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
 
     def _arrivals_of(self, load: int) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the settings of a running workload, and its changing rate or trace, which may be empty."""
-        return self._world.workloads()[load], self._world.workload_schedule(load) or {}
+        return self._world.workload(load), self._world.workload_schedule(load) or {}
 
     # -- forks, snapshots and saving ------------------------------------------------------------------
 
@@ -799,6 +799,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Add nodes and start them."""
+        if len(nodes) > 1 and self._world.node_count:  # the constructor has checked the first ones
+            fits(NODE_BYTES * len(nodes), "the number of new nodes", len(nodes))
         self._regions.spawn(self, nodes)
         self._admit(nodes)
         self._start_nodes()

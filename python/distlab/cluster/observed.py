@@ -440,7 +440,7 @@ class Observed(ClusterInterface):
         )
 
     def _workloads(self) -> list[Load]:
-        return [Load(cast("Cluster", self), number) for number in range(len(self._world.workloads()))]
+        return [Load(cast("Cluster", self), number) for number in range(self._world.workload_count())]
 
     @property
     def caveats(self) -> list[Caveat]:

@@ -78,7 +78,7 @@ class Original(NamedTuple):
                 f"{missed[0]} on the cluster that was passed as {self.name!r} has no effect on the system, which runs "
                 f"a copy. Use system[{self.name!r}]. To compare with that cluster alone, run it before the system"
             )
-            if not cluster._world.workloads():
+            if not cluster._world.workload_count():
                 raise ParameterError("cluster", cluster, _PART, problem)
             self.shared.settle(problem)
         elif not isinstance(cluster._world, _UnusedWorld):

@@ -112,7 +112,7 @@ class NodeRegions:
 
     def warn_of_idle_clients(self, world: World) -> None:
         """Warn once if the names in ``places`` may be typos: a workload has used none of them."""
-        if not self.unasked_clients or not world.workloads():
+        if not self.unasked_clients or not world.workload_count():
             return
         if not ((ops := world.outcomes())["load"] >= 0).any():
             return

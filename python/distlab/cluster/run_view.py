@@ -48,6 +48,7 @@ class RunView:
     is_paused: Callable[[str], bool] = _native("is_paused")
 
     workloads: Callable[[], list[dict[str, Any]]] = _native("workloads")
+    workload_columns: Callable[[], dict[str, Any]] = _native("workload_columns")
     arrival_schedule: Callable[[int], dict[str, Any] | None] = _native("workload_schedule")  # of a workload
     operation: Callable[[int], Operation] = _native("op")
     operation_count: Callable[[], int] = _native("op_count")

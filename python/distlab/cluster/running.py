@@ -27,7 +27,7 @@ from ..errors.assumption import AssumptionWarning
 from ..mapreduce.functions import is_task_object, required_arguments
 from ..mapreduce.registry import remember, with_given_functions
 from .nodes.programs import give
-from .workloads._changes import expected_end_ns
+from .workloads._changes import expected_ends_ns
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -67,7 +67,7 @@ class EndlessRunWatch:
         self._due = monotonic() + self.DELAY_SECONDS
         # A running world cannot be read, so the end of its workloads is estimated now, with a wide margin.
         loads = world.workloads()
-        ends = [expected_end_ns(load) for load in loads]
+        ends = expected_ends_ns(world.workload_columns()).tolist() if loads else []
         self._has_endless_load = any(load["limit"] is None and not load["until"] for load in loads)
         self._end_ns = 2 * max([world.now, *filter(math.isfinite, ends)]) + 10 * units.SECOND
         self._end_events = world.events + 100 * sum(map(self._request_count, loads, ends))

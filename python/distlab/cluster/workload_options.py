@@ -9,7 +9,7 @@ from numbers import Integral
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 from .. import units
-from .._core import World, nanoseconds
+from .._core import nanoseconds
 from .._support._rules import Arguments, entries
 from ..errors import ParameterError
 from ..errors.guesses import reject_unknown
@@ -33,7 +33,6 @@ from .workloads.workload import (
 
 if TYPE_CHECKING:
     from .base import Cluster
-    from .run_view import RunView
 
 __all__ = [
     *("KEY_OPTIONS", "Clients", "WorkloadOptions", "calling_nodes", "usable_by_machine", "workload_method"),
@@ -220,7 +219,8 @@ def workload_of(cluster: Cluster, clients: Sequence[str], options: WorkloadOptio
     """Return the workload that the options describe, with a system's changes. Without ``start`` it begins now."""
     chosen: dict[str, Any] = {**options, "start": _start(cluster, options), **changes}
     if "first_value" in chosen:
-        chosen["first_value"] = max(chosen["first_value"] + cluster._value_offset, unused_value(cluster._whole._world))
+        unused = unused_value(cluster._whole._world.workload_columns())
+        chosen["first_value"] = max(chosen["first_value"] + cluster._value_offset, unused)
     if (trace := chosen["trace"]) is not None:  # recorded columns replace the system's defaults
         chosen |= {name: None for name, column in (("keys", "keys"), ("mix", "kinds")) if trace._distinct(column)}
     with quietly():  # the method has checked the rules, against the defaults of its system
@@ -239,7 +239,10 @@ def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], opti
     return list(nodes[: int(clients)])
 
 
-def unused_value(world: World | RunView) -> int:
-    """Return a first value for a new workload that earlier workloads will not reach, so that writes are unique."""
-    earlier = [it["first_value"] for it in world.workloads()]
-    return max(earlier) + VALUE_GAP if earlier else 1
+def unused_value(loads: Mapping[str, Any]) -> int:
+    """Return a first value for a new workload that earlier workloads will not reach, so that writes are unique.
+
+    ``loads`` is the result of ``World.workload_columns``.
+    """
+    earlier = loads["first_value"]
+    return int(earlier.max()) + VALUE_GAP if len(earlier) else 1

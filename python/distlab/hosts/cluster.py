@@ -521,7 +521,7 @@ class Hosts(Cluster):
         (['store'], {'ok': 10, 'fail': 0, 'info': 0})
         """
         names = self._client_names(clients)
-        workload = workload_of(self, names, options, first_value=unused_value(self._world))
+        workload = workload_of(self, names, options, first_value=unused_value(self._world.workload_columns()))
         self._check_requests(workload)
         if new := [it for it in names if it not in self._site.hosts]:
             self._join(dict.fromkeys(new))

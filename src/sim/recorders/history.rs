@@ -329,6 +329,19 @@ impl<P: Protocol> History<P> {
         candidates.chain(self.packed()..self.len()).filter(is_selected)
     }
 
+    /// Iterates over the indices, from `first` on, of a node's operations that have no response. Each new node may ask,
+    /// so blocks without such an operation are skipped.
+    pub(crate) fn unanswered_at(&self, node: NodeId, first: usize) -> impl Iterator<Item = usize> {
+        let first = if self.answered == self.len() as u64 { self.len() } else { first };
+        let blocks = self.blocks.iter().enumerate().skip(first / BLOCK);
+        let waiting = blocks.filter(move |(_, block)| block.may_wait_at(node));
+        let candidates = waiting.flat_map(move |(number, _)| first.max(number * BLOCK)..(number + 1) * BLOCK);
+        candidates.chain(first.max(self.packed())..self.len()).filter(move |&index| {
+            let op = self.at(index);
+            op.node == node && op.answer.is_none()
+        })
+    }
+
     #[inline]
     pub fn at(&self, index: usize) -> OpRef<'_, P> {
         match index.checked_sub(self.packed()) {

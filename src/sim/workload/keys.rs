@@ -64,6 +64,11 @@ impl Keys {
         }
     }
 
+    /// Returns the initial length of the table of popularities.
+    pub(super) const fn ranks(&self) -> usize {
+        if matches!(self, Self::Zipf { .. } | Self::Latest { .. }) { self.n() as usize } else { 0 }
+    }
+
     /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         if !(1..=Self::MAX_KEYS).contains(&self.n()) {
@@ -86,12 +91,17 @@ impl Keys {
     }
 }
 
-/// Draws keys from a distribution. Key names are created once, so a draw does not allocate.
+/// The most keys whose names are created in advance, so that a draw does not allocate. A run draws each of the others
+/// too rarely to repay that.
+const MAX_NAMES: u32 = 1 << 14;
+
+/// Draws keys from a distribution.
 #[derive(Clone, Debug)]
 pub(super) struct KeySource {
     keys: Keys,
-    /// The names of the initial keys, shared between forks. The keys in `inserted` follow them.
+    /// The names of the first initial keys, shared between forks.
     names: Arc<[Arc<str>]>,
+    /// The names of the keys that follow the initial ones.
     inserted: Vec<Arc<str>>,
     /// The cumulative weights by rank. Empty for distributions that depend only on the number of keys.
     cumulative: Arc<Vec<f64>>,
@@ -109,16 +119,22 @@ pub(super) struct Position {
 impl KeySource {
     /// Creates a source in the state `at`. `keys` must have passed [`Keys::check`].
     pub(super) fn new(keys: Keys, at: Position) -> Self {
+        let ranks = keys.ranks();
         let mut source = Self {
-            names: (0..u64::from(keys.n())).map(name).collect(),
+            names: (0..u64::from(keys.n().min(MAX_NAMES))).map(name).collect(),
             inserted: Vec::new(),
-            cumulative: Arc::new(Vec::new()),
+            cumulative: Arc::new(Vec::with_capacity(ranks)),
             next: at.next,
             keys,
         };
-        (0..source.names.len()).for_each(|_| source.extend_popularity());
+        (0..ranks).for_each(|_| source.extend_popularity());
         (0..at.inserted).for_each(|_| drop(source.insert()));
         source
+    }
+
+    /// Returns a new source for `keys` that shares the tables of this one, if they are the same.
+    pub(super) fn share(&self, keys: &Keys) -> Option<Self> {
+        (self.keys == *keys && self.inserted.is_empty()).then(|| Self { next: 0, ..self.clone() })
     }
 
     pub(super) fn position(&self) -> Position {
@@ -144,10 +160,14 @@ impl KeySource {
                 self.next += 1;
                 (self.next - 1) % count
             }
-        } as usize;
-        match index.checked_sub(self.names.len()) {
-            None => self.names[index].clone(),
-            Some(later) => self.inserted[later].clone(),
+        };
+        self.name(index)
+    }
+
+    fn name(&self, index: u64) -> Arc<str> {
+        match index.checked_sub(self.keys.n().into()) {
+            None => self.names.get(index as usize).map_or_else(|| name(index), Arc::clone),
+            Some(later) => self.inserted[later as usize].clone(),
         }
     }
 
@@ -158,9 +178,8 @@ impl KeySource {
     pub(super) fn pick_another(&mut self, rng: &mut Rng, taken: &[Arc<str>]) -> Arc<str> {
         const TRIES: u32 = 100;
         let drawn = (0..TRIES).map(|_| self.pick(rng)).find(|key| !taken.contains(key));
-        let rest =
-            || self.names.iter().find(|key| !taken.contains(key)).expect("there are enough keys").clone();
-        drawn.unwrap_or_else(rest)
+        let mut initial = (0..self.keys.n()).map(|index| self.name(index.into()));
+        drawn.or_else(|| initial.find(|key| !taken.contains(key))).expect("there are enough keys")
     }
 
     /// Creates and returns a new key, which later draws can pick.
@@ -172,7 +191,7 @@ impl KeySource {
     }
 
     fn count(&self) -> u64 {
-        (self.names.len() + self.inserted.len()) as u64
+        u64::from(self.keys.n()) + self.inserted.len() as u64
     }
 
     /// Appends the cumulative weight of the next rank.
@@ -258,6 +277,16 @@ mod tests {
         let mut pick = || source.pick(&mut rng).to_string();
         assert_eq!([(); 5].map(|()| pick()), ["k0", "k1", "k2", "k0", "k1"]);
         assert_eq!(rng, before);
+    }
+
+    #[test]
+    fn keys_beyond_the_table_of_names_are_named_alike() {
+        let mut source = source(Keys::Uniform { n: MAX_NAMES + 1 });
+        source.insert();
+        assert_eq!(source.names.len(), MAX_NAMES as usize);
+        for index in u64::from(MAX_NAMES) - 1..source.count() {
+            assert_eq!(source.name(index), name(index));
+        }
     }
 
     #[test]

@@ -132,6 +132,12 @@ impl Workload {
         }
     }
 
+    /// Returns the most bytes that the table of its keys takes. The first insert copies that table and doubles it.
+    #[doc(hidden)]
+    pub fn table_bytes(&self) -> usize {
+        self.keys.ranks() * size_of::<f64>() * if self.mix.insert > 0.0 { 4 } else { 1 }
+    }
+
     /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
         let mut clients = self.clients.clone();
@@ -223,9 +229,21 @@ impl Generator {
         seed: u64,
         index: u32,
     ) -> Result<Self, Invalid> {
+        Self::after(&[], workload, schedule, seed, index)
+    }
+
+    /// Like [`new`](Self::new), but shares the tables of an `earlier` generator that has the same keys.
+    pub(crate) fn after(
+        earlier: &[Self],
+        workload: Workload,
+        schedule: Option<Schedule>,
+        seed: u64,
+        index: u32,
+    ) -> Result<Self, Invalid> {
+        let shared = earlier.iter().rev().find_map(|other| other.keys.share(&workload.keys));
         let [times, requests] = [0, 1].map(|part| Rng::stream(seed, Purpose::Workload, index, part));
         let (next_value, kv) = (workload.first_value, workload.tracks_keys().then(Box::default));
-        Self::try_from(Saved {
+        let saved = Saved {
             workload,
             times,
             requests,
@@ -238,7 +256,8 @@ impl Generator {
             row: 0,
             value_size: None,
             kv,
-        })
+        };
+        Self::restore(saved, shared)
     }
 
     /// Replaces the random streams with ones derived from `seed` and `index`.
@@ -454,7 +473,14 @@ struct Saved {
 
 impl TryFrom<Saved> for Generator {
     type Error = Invalid;
-    fn try_from(mut saved: Saved) -> Result<Self, Invalid> {
+    fn try_from(saved: Saved) -> Result<Self, Invalid> {
+        Self::restore(saved, None)
+    }
+}
+
+impl Generator {
+    /// Validates a state, and computes the rest. The source of keys is created unless it is `given`.
+    fn restore(mut saved: Saved, given: Option<KeySource>) -> Result<Self, Invalid> {
         migrations::merge_kv_mix(&mut saved);
         let Saved { workload, keys, schedule, expected, kv, .. } = saved;
         workload.check()?;
@@ -465,7 +491,8 @@ impl TryFrom<Saved> for Generator {
             return Err(Invalid::new("expected", expected, "a number, 0 or more"));
         }
         let timetable = schedule.map(|it| Timetable::new(it, &workload)).transpose()?;
-        let (kinds, keys) = (workload.mix.kinds(), KeySource::new(workload.keys.clone(), keys));
+        let (kinds, keys) =
+            (workload.mix.kinds(), given.unwrap_or_else(|| KeySource::new(workload.keys.clone(), keys)));
         Ok(Self {
             workload,
             times: saved.times,

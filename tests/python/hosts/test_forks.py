@@ -47,6 +47,7 @@ def test_every_method_of_the_simulator_is_logged_refused_or_known_to_change_noth
         cancel channels clocks cuts events fingerprint fingerprint_of has_node has_started history invariants
         is_complete is_paused is_up last_node metrics names node_count node_load object observe op outcomes pending plan
         python_nodes seed snapshot state status timeline trace workload_schedule workloads
+        workload workload_columns workload_count
     """.split()  # noqa: SIM905
     unreachable = ["call_out", "explore", "fork", "load", "open", "replay", "restore", "save", "trials"]
     unreachable += ["adversary_faults", "adversary_steps", "begin_adversary"]  # hosts have no adversary

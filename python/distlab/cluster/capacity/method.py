@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 if TYPE_CHECKING:
@@ -58,3 +60,7 @@ class Measured:
         from .search import find_capacity  # the first cluster does not wait for this import
 
         return find_capacity(cast("Cluster", self), arguments, options, max_latency)
+
+    def _throughput_limit(self, _options: Mapping[str, Any], /) -> float:
+        """Return the successes per second that its settings allow a workload with these options; inf if unknown."""
+        return math.inf

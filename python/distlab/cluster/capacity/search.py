@@ -92,11 +92,13 @@ def find_capacity(
     bound = None if max_latency is None else units.seconds(units.positive(max_latency, "max_latency"))
     search = _Search(_in_present_state(cluster), arguments, options, bound)
     search.raise_load()
-    best = search.best()
-    higher, points = search.beyond(best), search.points
+    may_be_faster = cluster._fault_kinds is None or "slow" in cluster._fault_kinds  # by a factor below 1
+    best, limit = search.best(), math.inf if may_be_faster else cluster._throughput_limit(options)
+    higher = (late := search.beyond(best)) and _at_most(limit, late)
+    best, points = _at_most(limit, best), [_at_most(limit, point) for point in search.points]
     is_cut_off = higher is not None
     is_growing = best.throughput > 0 and points[-1].clients >= MAX_CLIENTS and not _is_flat(points)
-    is_growing &= search.is_within(points[-1])
+    is_growing &= search.is_within(points[-1]) and GROWTH * best.throughput < limit
     notes = [f"{kind.capitalize()}: {text}." for kind, text in _doubts(best, points, is_growing, is_cut_off)]
     if is_growing:
         best = best._replace(interval=(best.interval[0], math.inf))
@@ -105,6 +107,7 @@ def find_capacity(
         busy = next((resource.utilization for resource in bottleneck.saturated(best)), 1.0)
         (low, high), margin = best.interval, RESOLUTION * best.throughput
         best = best._replace(interval=(min(low, best.throughput - margin), max(high / busy, best.throughput + margin)))
+        best = _at_most(limit, best)
         notes += [*bottleneck.batching(points, best), *bottleneck.remarks(best, is_cut_off), *_remarks(best, points)]
     if higher is not None:
         rate, latency = figure_text(higher.throughput), units.duration_text(higher.mean)
@@ -333,6 +336,15 @@ def _sustained(point: Point) -> Point:
     )
 
 
+def _at_most(limit: float, point: Point) -> Point:
+    """Return a load without the throughput beyond a known limit.
+
+    Workers with a constant time finish in waves, and a window that begins and ends with one counts too many.
+    """
+    low, high = point.interval
+    return point._replace(throughput=min(point.throughput, limit), interval=(min(low, limit), min(high, limit)))
+
+
 def _standard_error(rough: Point) -> float:
     return (rough.throughput - rough.interval[0]) / 3  # Student's t for four batches
 
@@ -365,7 +377,7 @@ def _start_loop(
         return count
     fork.workload(*arguments, **options)
     world.add_loops(count - 1)
-    return count * len(world.workloads()[-1]["clients"])
+    return count * len(world.workload(world.workload_count() - 1)["clients"])
 
 
 def _is_flat(points: Sequence[Point]) -> bool:

@@ -106,7 +106,7 @@ class OwnWorkloads(ClusterInterface):
             raise ParameterError("clients", clients, "a system that takes requests", problem)
         if not nodes and (clients is None or isinstance(clients, Integral)):
             raise ParameterError("clients", clients, "nodes with on_call: this cluster has none, and takes no workload")
-        first_value = unused_value(self._world)
+        first_value = unused_value(self._world.workload_columns())
         if not (nodes and self._uses_client_nodes) or names_nodes(cluster, clients):
             refuse_client_options({"servers": servers, "timeout": timeout, "tries": tries})
             names = calling_nodes(cluster, clients, nodes, options)

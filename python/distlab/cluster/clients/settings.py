@@ -133,9 +133,9 @@ def set_up(cluster: Cluster, names: Sequence[str], settings: ClientSettings, *, 
 
 def _in_use(cluster: Cluster) -> Iterator[tuple[str, ClientSettings]]:
     """Yield the clients of the workloads that may still send requests, with their settings."""
-    now, workloads = cluster._world.now, cluster._world.workloads()
+    now = cluster._world.now
     for number, settings in cluster._client_settings.items():
-        data = workloads[number]
+        data = cluster._world.workload(number)
         is_over = data["until"] is not None and data["until"] <= now
         if not is_over and Load(cluster, number)._stop_ns(data) >= now:
             yield from ((name, ClientSettings(*settings)) for name in data["clients"])

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ... import units
 from ...traffic.polyline import Polyline
@@ -33,21 +34,28 @@ def change_times(
         return None
     times: list[float] = [time_ns for time_ns, _ in faults]
     times += [time_ns for time_ns, part in cluster._journal.reconfigurations if matters(part)]
-    workloads = {number: data for number, data in enumerate(cluster._world.workloads()) if matters(data["clients"][0])}
-    own = [data for number, data in workloads.items() if load in (None, number)]  # none if it runs outside the world
-    begin, end = min((data["from"] for data in own), default=0), max(map(expected_end_ns, own), default=math.inf)
-    for number, data in workloads.items():
-        times += [edge for edge in (data["from"], expected_end_ns(data)) if begin < edge < end]
-        if expected_end_ns(data) > begin:
-            times += _first_change_ns(cluster, number, data)
+    loads = cluster._world.workload_columns()
+    starts, ends = loads["from"].astype(float), expected_ends_ns(loads)
+    is_relevant = np.full(len(starts), fill_value=True)
+    if parts is not None:
+        is_relevant = np.array(list(map(matters, cluster._world.names)), bool)[loads["client"]]
+    # A workload that runs outside the world has no row.
+    is_own = is_relevant if load is None else is_relevant & (np.arange(len(starts)) == load)
+    begin, end = (starts[is_own].min(), ends[is_own].max()) if is_own.any() else (0, math.inf)
+    edges = np.concatenate([starts[is_relevant], ends[is_relevant]])
+    times += np.unique(edges[(begin < edges) & (edges < end)]).tolist()
+    may_vary = loads["has_schedule"] | (loads["limit"] > _LONG_TRACE)
+    for number in np.flatnonzero(is_relevant & may_vary & (ends > begin)).tolist():
+        times += _first_change_ns(cluster, number, cluster._world.workload(number))
     return tuple(sorted({time / units.SECOND for time in times}))
 
 
-def expected_end_ns(data: Mapping[str, Any]) -> float:
-    """Return the expected time of a workload's last request; inf if unknown."""
-    (arrivals,) = data["arrivals"].values()
-    seconds = data["limit"] / arrivals["rate"] if data["limit"] and arrivals.get("rate") else math.inf
-    return float(min(data["until"] or math.inf, data["from"] + seconds * units.SECOND))
+def expected_ends_ns(loads: Mapping[str, Any]) -> NDArray[np.float64]:
+    """Return the expected time of each workload's last request, given ``World.workload_columns``; inf if unknown."""
+    is_known = (loads["limit"] > 0) & (loads["rate"] > 0)
+    seconds = np.divide(loads["limit"], loads["rate"], out=np.full(len(is_known), math.inf), where=is_known)
+    stated = np.where(loads["until"] > 0, loads["until"], math.inf)
+    return np.asarray(np.minimum(stated, loads["from"] + seconds * units.SECOND), np.float64)
 
 
 def _first_change_ns(cluster: Cluster, number: int, data: Mapping[str, Any]) -> list[float]:

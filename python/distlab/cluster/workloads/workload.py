@@ -647,10 +647,10 @@ class Load(PickledByKey):
     def _run_caveats(self) -> list[Caveat]:
         """Return the caveats of the whole workload, other than those that its latencies show."""
         cluster, world = self._cluster, self._cluster._world
-        workloads = world.workloads()  # without that of real processes, whose driver sends the requests
-        if self.number >= len(workloads) or not may_have_caveats(cluster):
+        # The world lacks the workload of real processes, whose driver sends the requests.
+        if self.number >= world.workload_count() or not may_have_caveats(cluster):
             return []
-        data, own = workloads[self.number], self._own(world.outcomes(self._earlier))
+        data, own = world.workload(self.number), self._own(world.outcomes(self._earlier, load=self.number))
         return run_caveats(cluster, data, own, data["from"], self._end_ns(data, [own]))
 
     def _latency_of_successes(self, called_ns: NDArray[np.uint64], replied_ns: NDArray[np.uint64]) -> Latency:
@@ -698,7 +698,7 @@ class Load(PickledByKey):
         >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
         (1.0, 100)
         """
-        data = self._cluster._world.workloads()[self.number]
+        data = self._cluster._world.workload(self.number)
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
         end_ns = None if end is None else nanoseconds(end, "end")
         if end_ns is not None and end_ns <= begin:
@@ -808,12 +808,14 @@ class Load(PickledByKey):
         world = self._cluster._world
         end = world.op_count() if end is None else end
         for first in range(start, max(end, start + 1), _BLOCK):
-            yield self._own(world.outcomes(first, end=min(first + _BLOCK, end)))
+            yield self._own(world.outcomes(first, end=min(first + _BLOCK, end), load=self.number))
 
     def _outcomes_during(self, window: Window, *, is_whole: bool) -> dict[str, Any]:
         """Return the outcomes of its requests that were in progress during a time window."""
         world = self._cluster._world  # all outcomes need less memory than a selection
-        return self._own(world.outcomes() if is_whole else world.select_outcomes((window.begin_ns, window.end_ns)))
+        if is_whole:
+            return self._own(world.outcomes(load=self.number))
+        return self._own(world.select_outcomes((window.begin_ns, window.end_ns)))
 
     def _end_ns(self, data: Mapping[str, Any], blocks: Iterable[Mapping[str, Any]]) -> int:
         """Return the present or, once the workload has ended, the later of its end and its last response."""
@@ -839,8 +841,7 @@ class Load(PickledByKey):
     @property
     def status(self) -> Any:
         """The outcomes of its operations, as a numpy array: 0 is ok, 1 is failed, 2 is unknown or still pending."""
-        outcomes = self._cluster._world.outcomes(self._earlier)
-        return outcomes["outcome"][outcomes["load"] == self.number]
+        return self._cluster._world.outcomes(self._earlier, load=self.number)["outcome"]
 
     def counts(self) -> dict[str, int]:
         """Count the operations by outcome: ``"ok"``, ``"fail"``, and ``"info"`` (unknown or still pending)."""

@@ -67,7 +67,7 @@ def repeat(cluster: Cluster, workload: dict[str, Any]) -> None:
         "from": cluster._view.now_ns + 1,
         "until": None,
         "limit": min(max_requests, workload["limit"] or max_requests),
-        "first_value": unused_value(cluster._view),
+        "first_value": unused_value(cluster._view.workload_columns()),
     }
     do_recorded(cluster, lambda target: target._driver.add_workload(again))
 

@@ -262,7 +262,7 @@ class Dsm(Cluster):
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
         # Requests compute nothing. Without any, the fault is for a program, which may start later.
-        gets_requests = self._world.workloads() or self._part_name
+        gets_requests = self._world.workload_count() or self._part_name
         return uses._replace(times_its_work=bool(self._runs) or not gets_requests)
 
     def _initial_content(self, initial: Mapping[str, int] | None) -> Content:

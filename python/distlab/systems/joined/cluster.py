@@ -516,7 +516,7 @@ class System(Cluster):
         if isinstance(clients, list | tuple):
             clients = list(map(self._in_front, clients))
         load: Load = self._front.workload(**options) if clients is None else self._front.workload(clients, **options)
-        return load if self._is_store(self._front) else Load(self, len(self._world.workloads()) - 1)
+        return load if self._is_store(self._front) else Load(self, self._world.workload_count() - 1)
 
     def load(self, workload: Workload) -> Load:
         """Start a workload on clients of one part."""
@@ -528,7 +528,7 @@ class System(Cluster):
 
     @property
     def _loaded(self) -> int:  # type: ignore[override]
-        return len(self._world.workloads())
+        return self._world.workload_count()
 
     def call(self, node: str, call: Any) -> Op:
         part, name = self._locate(node)
@@ -625,7 +625,7 @@ class System(Cluster):
 
     def _receiver(self, load: int | None) -> Part:
         """Return the part to which a workload sends its requests; without one, the first part."""
-        client = self.parts[0] if load is None else self._world.workloads()[load]["clients"][0]
+        client = self.parts[0] if load is None else self._world.workload(load)["clients"][0]
         return cast("Part", self[client.partition(".")[0]])
 
     # -- faults ---------------------------------------------------------------------------------------

@@ -30,7 +30,7 @@ _SILENT = f'some time "inside" a part may be that of its calls for a batch; {ADV
 
 def breakdown_of(system: System, load: int, begin_ns: int, end_ns: int | None, now_ns: int, inside: bool) -> Breakdown:
     """Divide the latency of the requests that a workload sent in a window, as it was at ``now_ns``."""
-    part, _ = system._locate(system._world.workloads()[load]["clients"][0])
+    part, _ = system._locate(system._world.workload(load)["clients"][0])
     ops = part._world.select_outcomes((begin_ns, end_ns))
     ranking = Ranking.of_load(ops, part._world.load_numbers().index(load), begin_ns, end_ns, now_ns)
     window = begin_ns, int(ranking.ends_ns[ranking.rows].max(initial=begin_ns)) + 1

@@ -120,7 +120,7 @@ class Part(_Base):
 
     @property
     def _value_offset(self) -> int:  # type: ignore[override]
-        return VALUE_GAP * len(self._system._world.workloads())
+        return VALUE_GAP * self._system._world.workload_count()
 
     def _construct(
         self, arguments: tuple[Any, ...], own: Mapping[str, Any], shared: Mapping[str, Any], delays: Mapping[str, Any]

@@ -132,8 +132,9 @@ class PartWorld:
     def run_op(self, number: int, deadline_ns: int | None = None) -> Any:
         return self._whole.run_op(number, deadline_ns, self._index)
 
-    def outcomes(self, start: int = 0, *, end: int | None = None) -> dict[str, Any]:
-        return self._with_local_loads(self._whole.outcomes(start, self._index, end=end))
+    def outcomes(self, start: int = 0, *, end: int | None = None, load: int | None = None) -> dict[str, Any]:
+        number = None if load is None else self.load_numbers()[load]
+        return self._with_local_loads(self._whole.outcomes(start, self._index, end=end, load=number))
 
     def select_outcomes(self, window: tuple[int, int | None], nodes: Sequence[int] | None = None) -> dict[str, Any]:
         return self._with_local_loads(self._whole.select_outcomes(window, nodes, self._index))
@@ -156,15 +157,29 @@ class PartWorld:
 
     def load_numbers(self) -> list[int]:
         """Return the numbers in the system of the part's workloads."""
-        return [number for number, data in enumerate(self._whole.workloads()) if self._is_own(data["clients"][0])]
+        return list(np.flatnonzero(np.isin(self._whole.workload_columns()["client"], self._ids)).tolist())
 
     def add_load(self, data: Mapping[str, Any], *options: Any) -> int:
         self._whole.add_load({**data, "clients": [self.full_name(client) for client in data["clients"]]}, *options)
         return len(self.load_numbers()) - 1
 
     def workloads(self) -> list[dict[str, Any]]:
-        own = [data for data in self._whole.workloads() if self._is_own(data["clients"][0])]
-        return [data | {"clients": list(map(self._local, data["clients"]))} for data in own]
+        return list(map(self._local_workload, self.load_numbers()))
+
+    def workload(self, load: int) -> dict[str, Any]:
+        return self._local_workload(self.load_numbers()[load])
+
+    def _local_workload(self, number: int) -> dict[str, Any]:
+        data: dict[str, Any] = self._whole.workload(number)
+        return data | {"clients": list(map(self._local, data["clients"]))}
+
+    def workload_count(self) -> int:
+        return len(self.load_numbers())
+
+    def workload_columns(self) -> dict[str, Any]:
+        numbers = self.load_numbers()
+        own = {name: column[numbers] for name, column in self._whole.workload_columns().items()}
+        return own | {"client": self._local_ids(own["client"].astype(np.int64))}
 
     def workload_schedule(self, load: int) -> Any:
         return self._whole.workload_schedule(self.load_numbers()[load])

@@ -583,7 +583,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         names = client_names(clients, len(self._settings.balancers))
         demands = self._demands(cost, priority, options)
         if demands.classes is not None and (clients is None or isinstance(clients, Integral)):
-            names = [f"load{len(self._world.workloads())}-{name}" for name in names]  # the classes belong to clients
+            names = [f"load{self._world.workload_count()}-{name}" for name in names]  # the classes belong to clients
         workload = workload_of(self, names, options, trace=self._replayed(options["trace"], demands.trace), **changes)
         with units.called("clients", "name"):
             new = new_clients(names, [*self.nodes, OPERATOR], self._world)
@@ -596,10 +596,10 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         if new:
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
         for pool, requests in warmed:
-            pool._plan_warming(period_of(workload), requests, len(self._world.workloads()))
+            pool._plan_warming(period_of(workload), requests, self._world.workload_count())
         load = super().load(workload)
         if demands.costs[0] or priority is not None:
-            self._costs = (*self._costs, (len(self._world.workloads()) - 1, *demands.costs))
+            self._costs = (*self._costs, (self._world.workload_count() - 1, *demands.costs))
         self._check_balancers()
         return load
 

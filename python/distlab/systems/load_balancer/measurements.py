@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Mapping
+from itertools import accumulate
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
@@ -17,7 +18,7 @@ from ..._support._steady_state import MAX_FILLING
 from ...cluster.hardware import UNUSUAL
 from ...cluster.nodes.busy_time import busy_fractions
 from ...cluster.workloads.availability import allowance_ns
-from ...distributions import upper_quantile_ns
+from ...distributions import Constant, upper_quantile_ns
 from ...errors import ParameterError
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
@@ -62,6 +63,17 @@ class Measured:
 
     def _warm_time(self, load: int | None = None) -> float:
         return warm_time(self)
+
+    def _throughput_limit(self, options: Mapping[str, Any], /) -> float:
+        settings = self._settings
+        may_be_shorter = settings.cache or settings.backends or settings.logic or settings.growth or settings.mutant
+        if may_be_shorter or options.get("cost") is not None:
+            return math.inf
+        if not all(isinstance(work, Constant) and mean_of(work) for work in settings.work.values()):
+            return math.inf
+        return sum(
+            settings.own_workers.get(name, settings.workers) / mean_of(work) for name, work in settings.work.items()
+        )
 
     def _give_up_ns(self) -> float | None:
         timeout, retry = self._settings.timeout, self._settings.retry
@@ -261,7 +273,10 @@ class Measured:
 
     def _highest_rate(self) -> float:
         """Return the most requests per second that open loops send together."""
-        return max((sum(rates.values()) for rates in overlapping_rates(self._world)), default=0.0)
+        spans = [span for span in open_loops(self._world).values() if span[0] < span[1]]
+        # At one instant, the ends come first.
+        changes = sorted(change for start, end, rate in spans for change in ((start, rate), (end, -rate)))
+        return max(accumulate(rate for _, rate in changes), default=0.0)
 
     def _balancer_load(self, rate: float | None = None) -> float:
         """Return the utilization of the balancers at this rate of requests; by default at the highest."""
@@ -385,19 +400,17 @@ def _rate_now(world: World, number: int, workload: dict[str, Any]) -> float:
 
 def open_loops(world: World) -> dict[int, tuple[float, float, float]]:
     """Return the start and end in nanoseconds, and the mean rate, of each open-loop workload by its number."""
-    spans, outcomes = {}, None
-    for number, it in enumerate(world.workloads()):
-        ((kind, arrivals),) = it["arrivals"].items()
-        is_instant = arrivals.get("rate") == MAX_RATE and it["limit"] is not None  # a trace with all times 0
-        if kind == "closed" or is_instant:
+    spans, loads, now, op_count = {}, world.workload_columns(), world.now, world.op_count()
+    rows = zip(*(loads[name].tolist() for name in ("rate", "from", "until", "limit")), strict=True)
+    for number, (rate, start, until, limit) in enumerate(rows):
+        is_instant = rate == MAX_RATE and limit  # a trace with all times 0
+        if not rate or is_instant:
             continue
-        rate, start, last = arrivals["rate"], it["from"], math.inf
-        if it["limit"] is not None:  # random arrivals reach it before or after the expected time
-            outcomes = outcomes or world.outcomes()
-            sent = outcomes["called_ns"][outcomes["load"] == number]
-            expected = max(start + it["limit"] / rate * units.SECOND, world.now + 1)
-            last = max(int(sent[-1]), start + 1) if len(sent) >= it["limit"] else expected
-        spans[number] = (start, min(last, it["until"] or math.inf), rate)
+        last = max(start + limit / rate * units.SECOND, now + 1) if limit else math.inf
+        # Random arrivals reach the limit before or after the expected time.
+        if 0 < limit <= op_count and len(sent := world.outcomes(load=number)["called_ns"]) >= limit:
+            last = max(int(sent[-1]), start + 1)
+        spans[number] = (start, min(last, until or math.inf), rate)
     return spans
 
 

@@ -397,7 +397,9 @@ class Synod(ReadableCluster):
         True
         """
         names = calling_nodes(self, clients, self._proposers, options)
-        return self.load(workload_of(self, names, options, reads=0.0, first_value=unused_value(self._world)))
+        return self.load(
+            workload_of(self, names, options, reads=0.0, first_value=unused_value(self._world.workload_columns()))
+        )
 
     def duel(self) -> Spec:
         """Return a specification in which two proposers without backoff compete for this cluster's acceptors.

@@ -15,6 +15,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
 use super::engine::Inner;
+use super::loads::Operations;
 use crate::actor::{Actor, Call};
 use crate::node::split_call;
 use crate::shown;
@@ -160,17 +161,11 @@ impl<K: Ord + Clone> Interner<K> {
     }
 }
 
-/// Returns the node, workload, times and outcome of each operation in a range of indices. A missing workload
-/// or response time is -1, and the outcome is 0 (ok), 1 (fail) or 2 (unknown). It is cheap, because it does
-/// not convert requests.
-pub fn outcomes<'py>(
-    py: Python<'py>,
-    history: &History<Actor>,
-    (start, end): (usize, Option<usize>),
-) -> PyResult<Bound<'py, PyDict>> {
-    let count = history.len().min(end.unwrap_or(usize::MAX)).saturating_sub(start);
-    room::require(OUTCOME_BYTES * count, "reading the outcomes")?;
-    outcomes_of(py, history.iter_from(start).take(count), count)
+/// Returns the node, workload, times and outcome of each operation. A missing workload or response time is -1, and
+/// the outcome is 0 (ok), 1 (fail) or 2 (unknown). It is cheap, because it does not convert requests.
+pub fn outcomes<'py>(py: Python<'py>, ops: &Operations<'_>) -> PyResult<Bound<'py, PyDict>> {
+    room::require(OUTCOME_BYTES * ops.max_count(), "reading the outcomes")?;
+    outcomes_of(py, ops.iter(), ops.max_count())
 }
 
 /// Like [`outcomes`], for a [selection](History::select) of operations. It adds their `number`, and in a part their origins.
@@ -230,15 +225,11 @@ fn outcomes_of<'py, 'a>(
 
 /// Returns the times in seconds, the outcomes and the kinds of one workload's operations. It needs a fraction of the
 /// time and memory of [`history`].
-pub fn load_columns<'py>(
-    py: Python<'py>,
-    history: &History<Actor>,
-    load: u32,
-) -> PyResult<Bound<'py, PyDict>> {
-    room::require(2 * OUTCOME_BYTES * history.len(), "reading the latencies")?;
+pub fn load_columns<'py>(py: Python<'py>, ops: &Operations<'_>) -> PyResult<Bound<'py, PyDict>> {
+    room::require(2 * OUTCOME_BYTES * ops.max_count(), "reading the latencies")?;
     let [mut invoked, mut completed, mut latency] = [(); 3].map(|()| Vec::new());
     let (mut status, mut kind, mut kinds) = (Vec::new(), Vec::new(), Interner { of: SortedMap::new() });
-    history.iter_from(0).filter(|op| op.load == load).for_each(|op| {
+    ops.iter().for_each(|op| {
         let since = |start: u64| {
             op.answer.as_ref().map_or(f64::NAN, |(at, _)| (*at as i64 - start as i64) as f64 / 1e9)
         };
@@ -283,7 +274,7 @@ pub fn history<'py>(
         argument.push(its_argument);
         result.push(its_result);
     }
-    let columns = outcomes(py, history, (start, None))?;
+    let columns = outcomes_of(py, history.iter_from(start), history.len().saturating_sub(start))?;
     columns.set_item("process", PyArray1::from_vec(py, process))?;
     for (name, number) in [("called_event", 0), ("replied_event", 1)] {
         let events = ops().map(|it| [it.events.0, it.events.1][number]).collect();

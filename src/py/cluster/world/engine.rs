@@ -9,6 +9,7 @@ use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalErro
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::panic_message;
+use distlab_py_convert::room;
 use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
@@ -17,6 +18,7 @@ use pyo3::{PyTraverseError, PyVisit, intern};
 
 use super::driven::{Driven, Pace};
 use super::interrupt::Deferred;
+use super::loads::LoadIndex;
 use super::room::{MIN_SLICE, MemoryWatch};
 use crate::actor::Actor;
 use crate::context::{HandlerEnv, in_env};
@@ -76,6 +78,7 @@ pub struct Inner {
     /// The driver of the external nodes, if there are any.
     pub(super) driven: Option<Driven>,
     pub(super) memory: MemoryWatch,
+    pub(super) load_index: LoadIndex,
 }
 
 /// The target wall-clock duration of a slice (a batch of events), in nanoseconds. Cancellation and Ctrl-C are
@@ -90,6 +93,7 @@ impl Engine {
     pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool, owner: Py<Owner>) -> Self {
         let engine = Self {
             inner: Arc::new(Mutex::new(Inner {
+                load_index: LoadIndex::default(),
                 memory: MemoryWatch::new(&world),
                 world,
                 env,
@@ -149,12 +153,14 @@ impl Engine {
         py: Python<'_>,
         copy: impl FnOnce(&Inner) -> PyResult<World<Actor>>,
     ) -> PyResult<Self> {
-        let inner = self.open()?;
+        let mut inner = self.open()?;
         inner.memory.require_copy(py, &inner.world)?;
+        let resident = room::resident_bytes(py)?;
         let owner = Owner::of_fork(self.owner.bind(py))?;
         let _scope = owner.get().enter();
         let engine = Self::new(copy(&inner)?, inner.env.copy(py)?, inner.calls_out, owner);
-        engine.inner.lock().memory.grown = inner.memory.grown;
+        inner.memory.copied = room::resident_bytes(py)?.saturating_sub(resident);
+        engine.inner.lock().memory.inherit(&inner.memory);
         Ok(engine)
     }
 

@@ -15,6 +15,7 @@ mod interrupt;
 mod invariants;
 #[cfg_attr(any(not(unix), target_os = "emscripten"), path = "live/unsupported.rs")]
 pub mod live;
+mod loads;
 mod parts;
 mod pool;
 mod room;
@@ -38,7 +39,6 @@ use distlab_py_convert::errors::{bad_type, bad_value, from_engine};
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::room::Task;
-use distlab_sim::workload::Schedule;
 use distlab_sim::{Config, Costs, Fault, NodeId, OpId, Pending, PendingKind, Service, Time, World};
 use driven::Goal;
 pub use engine::Inner;
@@ -356,21 +356,23 @@ impl PyWorld {
         schedule: Option<&Object<'_>>,
         value_size: Option<u16>,
     ) -> PyResult<u32> {
-        let schedule: Option<Schedule> = schedule.map(|it| from_python(it, None, "workload")).transpose()?;
-        let load = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
-        self.0.enter(workload.py(), |world| {
-            world.load(load, schedule).inspect(|&it| world.set_value_size(it, value_size))
-        })
+        loads::add(&self.0, workload, schedule, value_size)
     }
 
     fn workload_schedule<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Option<Object<'py>>> {
-        match self.0.open()?.world.workload_schedule(load) {
-            // Readers need only the arrivals, and a sample may have millions of rows.
-            Some(Schedule::Sample { rate, .. }) => {
-                rate.clone().map(|curve| to_python(py, None, &Schedule::Rate(curve))).transpose()
-            }
-            schedule => schedule.map(|schedule| to_python(py, None, schedule)).transpose(),
-        }
+        self.0.open()?.workload_schedule(py, load)
+    }
+
+    fn workload<'py>(&self, py: Python<'py>, load: usize) -> PyResult<Object<'py>> {
+        self.0.open()?.workload(py, load)
+    }
+
+    fn workload_count(&self) -> PyResult<usize> {
+        Ok(self.0.open()?.world.generators().len())
+    }
+
+    fn workload_columns<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        self.0.open()?.workload_columns(py)
     }
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
@@ -768,15 +770,16 @@ impl PyWorld {
         columns::history(py, names, history, start)
     }
 
-    #[pyo3(signature = (start = 0, part = None, *, end = None))]
+    #[pyo3(signature = (start = 0, part = None, *, end = None, load = None))]
     fn outcomes<'py>(
         &self,
         py: Python<'py>,
         start: usize,
         part: Option<usize>,
         end: Option<usize>,
+        load: Option<u32>,
     ) -> PyResult<Bound<'py, PyDict>> {
-        columns::outcomes(py, self.0.open()?.scope(part)?.1, (start, end))
+        columns::outcomes(py, &self.0.open()?.operations(part, (start, end), load)?)
     }
 
     #[pyo3(signature = (window, nodes = None, part = None))]
@@ -791,7 +794,7 @@ impl PyWorld {
     }
 
     fn load_columns<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Bound<'py, PyDict>> {
-        columns::load_columns(py, self.0.open()?.world.history(), load)
+        columns::load_columns(py, &self.0.open()?.operations(None, (0, None), Some(load))?)
     }
 
     fn request_kinds(&self) -> PyResult<Vec<(distlab_sim::Label, u64, u64)>> {

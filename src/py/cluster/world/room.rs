@@ -26,6 +26,10 @@ const ITEMS_PER_EVENT: u64 = 8;
 const MIN_RESERVED_EVENTS: u64 = 64;
 const MAX_RESERVED_EVENTS: u64 = 1 << 13;
 
+/// The least bytes that a clone of a world is assumed to take, and those for each of its nodes.
+const COPY_BYTES: usize = 32 << 10;
+const COPY_BYTES_PER_NODE: usize = 2 << 10;
+
 /// The fewest events in a slice.
 pub const MIN_SLICE: u64 = 16;
 
@@ -43,6 +47,8 @@ pub struct MemoryWatch {
     resident: Option<u64>,
     /// The bytes by which the process has grown while this world was loaded or ran.
     pub grown: u64,
+    /// The bytes by which the process has grown during the last clone of this world.
+    pub copied: usize,
     /// If memory is short: the number of events for which large collections have room.
     reserved_events: Option<u64>,
     is_stopped: bool,
@@ -104,10 +110,17 @@ impl MemoryWatch {
         Ok(())
     }
 
+    /// Takes over the measurements of the world that this one is a clone of.
+    pub fn inherit(&mut self, original: &Self) {
+        (self.grown, self.copied) = (original.grown, original.copied);
+    }
+
     /// Fails unless a clone of the world fits into memory.
     pub fn require_copy(&self, py: Python<'_>, world: &World<Actor>) -> PyResult<()> {
-        // The states of nodes do not know their sizes, so the whole process must fit again once memory has run out.
-        let bytes = if self.is_stopped { room::resident_bytes(py)? } else { world.copied_bytes() };
+        // The states of nodes do not know their sizes, so the last clone stands in for them. Once memory has run out,
+        // the whole process must fit again.
+        let known = world.copied_bytes() + COPY_BYTES + COPY_BYTES_PER_NODE * world.nodes().len();
+        let bytes = if self.is_stopped { room::resident_bytes(py)? } else { known.max(self.copied) };
         room::require(bytes, "forking")
     }
 }

@@ -55,6 +55,11 @@ impl<P: Protocol> Block<P> {
             && nodes.is_none_or(|nodes| nodes.iter().any(|node| (self.nodes.0..=self.nodes.1).contains(node)))
     }
 
+    /// Returns `false` if no operation of `node` lacks its response.
+    pub fn may_wait_at(&self, node: NodeId) -> bool {
+        self.pending > 0 && (self.nodes.0..=self.nodes.1).contains(&node)
+    }
+
     pub fn pack_if_complete(&mut self) {
         if let (Form::Rows(ops), 0) = (&mut self.form, self.pending) {
             *self = Self::new(std::mem::take(ops));

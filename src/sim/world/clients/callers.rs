@@ -35,12 +35,8 @@ impl<P: Protocol> Core<P> {
     /// Returns the operations of `kind` at a node that have no response, and are not about to be delivered.
     pub(crate) fn unanswered_calls(&mut self, id: NodeId, current: u32, kind: &'static str) -> Vec<OpId> {
         let (ops, first) = (&self.history, self.first_unanswered.get(&(id, kind)).copied().unwrap_or(0));
-        let mut found = Vec::new();
-        for (index, op) in (first..).zip(ops.iter_from(first)) {
-            if op.node == id && op.answer.is_none() && label(op.call) == kind {
-                found.push(OpId(index as u64));
-            }
-        }
+        let of_kind = ops.unanswered_at(id, first).filter(|&index| label(ops.at(index).call) == kind);
+        let mut found: Vec<_> = of_kind.map(|index| OpId(index as u64)).collect();
         let Some(oldest) = found.first() else {
             self.first_unanswered.insert((id, kind), ops.len());
             return found;

@@ -18,7 +18,7 @@ impl<P: Protocol> World<P> {
         workload.clients.iter().try_for_each(|&client| self.check_node(client))?;
         workload.from = workload.from.max(self.core.now);
         let number = self.core.loads.len() as u32;
-        let mut generator = Generator::new(workload, schedule, self.seed, number)?;
+        let mut generator = Generator::after(&self.core.loads, workload, schedule, self.seed, number)?;
         let mut probes = generator.probes();
         for &client in &generator.workload().clients {
             let node = &self.nodes[client.index()];

@@ -369,3 +369,10 @@ def test_the_interval_covers_the_law_if_the_bottleneck_is_not_quite_saturated():
 @pytest.mark.slow
 def test_a_peak_between_two_doublings_is_found():
     assert 256 < check(raft_with_batches(Draw("raft_with_batches 903"))).clients < 512
+
+
+def test_workers_that_finish_in_waves_do_not_exceed_their_limit():
+    found = dl.LoadBalancer(8, workers=100, work="10ms", seed=1).capacity()
+    assert 76_000 < found.throughput <= 80_000
+    assert found.interval[1] <= 80_000
+    assert not found.caveats
