@@ -20,6 +20,7 @@ __all__ = [
     "MAX_YIELDED",
     "collected",
     "fits",
+    "free_size",
     "has_room",
     "range_fits",
     "require",
@@ -34,8 +35,11 @@ __all__ = [
 MAX_YIELDED = 20_000_000
 """The maximum number of items taken from an iterator, which may be endless. Lists and arrays may be longer."""
 
-_ALWAYS_FITS = 1 << 26
+_ALWAYS_FITS = 1 << 21
 """The size in bytes up to which the memory limit is not checked."""
+
+_THREAD_HEAP = 64 << 20
+"""The address space that glibc reserves for the heap of a new thread, if twice as much is free."""
 
 _INTEGER_BYTES = 48
 """The memory per integer in bytes: the Python object, its slot in a list, and its copy in an array."""
@@ -66,11 +70,31 @@ _free_at_stop: int | None = None
 """The bytes that were free when a run was last stopped, until there are far more again."""
 
 
-def fits(size: float, parameter: str, value: Any) -> None:
-    """Raise ``OutOfMemory`` if ``size`` bytes exceed the memory limit. The error names ``parameter`` and ``value``."""
-    if size > _ALWAYS_FITS and size > (limit := _memory_limit()):
+def fits(size: float, parameter: str, value: Any, *, threads: int = 0) -> None:
+    """Raise ``OutOfMemory`` unless ``size`` bytes fit, for work on so many new ``threads``.
+
+    The error names ``parameter`` and ``value``.
+    """
+    if size <= _ALWAYS_FITS:
+        return
+    if size > _THREAD_HEAP and size > (limit := _memory_limit()):
         needs = f"needs about {min(size, 1e30) / 1e9:,.1f} GB; this process can have {limit / 1e9:,.1f} GB"
         raise OutOfMemory(f"memory: {parameter} = {value} {needs}")
+    require(int(size) + _heaps(threads), f"{parameter} = {value}")
+
+
+def free_size(threads: int = 0) -> int:
+    """Return the bytes that work on so many new ``threads`` may allocate."""
+    if (free := _spare(_MARGIN, _MARGIN, may_reuse=False)[0]) < _THREAD_HEAP:
+        reusable = (size for size in (_THREAD_HEAP, _THREAD_HEAP // 4) if _spare(size, size)[0] >= 0)
+        free = max(free, next(reusable, _RESCUE_MARGIN))
+    return max(free - _heaps(threads), _RESCUE_MARGIN)
+
+
+def _heaps(threads: int) -> int:
+    """Return the part of a limited address space that so many new threads take from large allocations."""
+    limited = [free.size for free in free_memories() if free.counts_capacity] if threads else []
+    return _THREAD_HEAP * min(threads, max(min(limited, default=0) // _THREAD_HEAP - 1, 0))
 
 
 def range_fits(values: Any, parameter: str) -> None:
@@ -170,9 +194,9 @@ def require_after_stop(size: int, task: str) -> None:
 
 
 def within_free_memory(budget: int) -> int:
-    """Return a search's budget of bytes, which after a stop is only a part of the free memory."""
-    budget = search_memory(budget)
-    return min(budget, max(_spare(0, 0)[0] // _DERIVED, 1)) if _is_after_stop() else budget
+    """Return a search's budget of bytes, which is at most half of the free memory, and less after a stop."""
+    free = max(_spare(0, 0)[0] // _DERIVED, 1) if _is_after_stop() else free_size(threads=1) // 2
+    return min(search_memory(budget), free)
 
 
 def search_guard() -> Callable[..., None] | None:

@@ -18,7 +18,7 @@ from .._support import _history_notation as notation
 from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._exports import batches, decoded, exported, reserving
-from .._support._room import require_after_stop
+from .._support._room import fits, require_after_stop
 from ..errors import (
     AssumptionWarning,
     HistoryError,
@@ -672,7 +672,8 @@ class History(Savable, WarningScope):
         return self._native
 
     def _require_room(self) -> None:
-        """After a run was stopped for memory, raise ``OutOfMemory`` unless a check of the history fits."""
+        """Raise ``OutOfMemory`` unless the history fits into the native module, and after a stop, a check of it too."""
+        fits(300 * len(self), "the length of the history", len(self), threads=1)
         # A check has a thread. Without address space for its heap, glibc maps a page for each of its allocations.
         require_after_stop(1500 * len(self) + min(50_000 * len(self), 140 << 20), "checking the history")
 

@@ -48,6 +48,11 @@ def column(keys: Keys, parameter: str = "keys") -> Column:
     return _array(np.asarray(keys), parameter)
 
 
+def key_count(keys: Column) -> int:
+    """Return the length of a column."""
+    return len(keys[1]) // max(keys[2], 1)
+
+
 def reiterable(keys: Keys, parameter: str = "keys") -> Any:
     """Return the keys in a form that can be iterated repeatedly: an array, a list or a data frame column."""
     taken = column(keys, parameter)

@@ -22,6 +22,11 @@ Servers: TypeAlias = tuple[list[str], list[float], list[str | None]]
 
 _ALLOWED = "names as strings, a mapping of names to weights, or a number of nodes"
 _COUNT = "from 1 to 2^31 - 1 nodes"
+_MAX_TOKENS = 2**24
+
+_TOKEN_BYTES = 130
+"""The peak memory for each virtual node while a ring is built or changed."""
+
 _SERVER_BYTES = 400
 """The approximate memory needed per server while a placement is built, in bytes."""
 
@@ -130,3 +135,9 @@ def _per_node(names: list[str], given: Any, parameter: str, default: Any) -> lis
     if len(found) != len(names):
         raise ParameterError(parameter, given, f"one value for each of the {len(names)} nodes")
     return found
+
+
+def require_tokens(count: float) -> None:
+    """Raise ``OutOfMemory`` unless a ring with so many virtual nodes fits. The native module refuses even more."""
+    if count <= _MAX_TOKENS:
+        fits(_TOKEN_BYTES * count, "the number of virtual nodes", f"{count:,.0f}", threads=1)

@@ -8,10 +8,11 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
+from .._support._room import fits
 from .._support._rules import Rules, not_with, refused
 from ..errors._overrides import bypasses
 from ..units import called, choice
-from ._keys import Key, Keys, column
+from ._keys import Key, Keys, column, key_count
 from ._servers import (
     Nodes,
     Servers,
@@ -20,6 +21,7 @@ from ._servers import (
     hash_name,
     number,
     rackless_servers_of,
+    require_tokens,
     whole,
 )
 from .measure import Load, load_of
@@ -41,6 +43,7 @@ __all__ = [
 def _native_placement(kind: str, servers: Servers, hash_: str, seed: int = 0, size: int = 0) -> _core.Placement:
     hash_ = hash_name(hash_)
     names, weights, _ = servers
+    fits(4 * size, "the size of the table", size, threads=1)
     return _core.other_placement(kind, names, weights, hash=hash_, seed=whole(seed, "seed", 0, 2**64 - 1), size=size)
 
 
@@ -361,13 +364,15 @@ class BoundedLoadRing(_Weighted):
     ) -> None:
         names, weights_, racks = rackless_servers_of(nodes, weights)
         bits = whole(bits, "bits", 1, 128)
+        vnodes = bits if vnodes is None else whole(vnodes, "vnodes", 1, 2**24)
+        require_tokens(vnodes * sum(weights_))
         self._native = _core.hash_ring(
             names,
             weights_,
             racks,
             bits=bits,
             hash=hash_name(hash),
-            vnodes=bits if vnodes is None else whole(vnodes, "vnodes", 1, 2**24),
+            vnodes=vnodes,
             placement="hashed",
             seed=whole(seed, "seed", 0, 2**64 - 1),
             epsilon=number(epsilon, "epsilon"),
@@ -388,7 +393,9 @@ class BoundedLoadRing(_Weighted):
         The capacities grow with the number of keys. Early keys may therefore be placed further along the ring than
         :meth:`lookup_many` shows, which uses the final capacities from the start.
         """
-        return self._native.place_many(column(keys))
+        taken = column(keys)
+        fits(250 * key_count(taken), "the number of keys", key_count(taken))  # the ring keeps each key
+        return self._native.place_many(taken)
 
     def release(self, key: Key) -> int:
         """Remove a key, and return the number of other keys that moved because the capacities shrank.

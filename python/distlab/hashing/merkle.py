@@ -15,13 +15,15 @@ from .. import _core
 from .._compat._saved import Savable, savable
 from .._keys import PickledByKey
 from .._support import _deferred
+from .._support._process import cores
+from .._support._room import fits
 from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table, table_row
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._overrides import bypasses
 from ..errors.guesses import suggests_options
 from ..units import called, canonical, choice, text
-from ._keys import Key
+from ._keys import Column, Key, key_count
 from ._servers import HASHES, whole
 from ._values import Pairs, Value, Values, pair_columns
 from .ring import HashRing, Range
@@ -32,6 +34,9 @@ if TYPE_CHECKING:
 __all__ = ["MerkleProof", "MerkleTree", "Message", "TreeDiff"]
 
 _HASHES = (*HASHES, "concatenation")
+_LEAF_BYTES, _PAIR_BYTES = 130, 250
+"""The peak memory for each leaf with its share of the inner nodes, and for each pair."""
+
 _DEFAULT_LEAVES = 2**15
 _T = TypeVar("_T", bound="MerkleTree")
 
@@ -309,8 +314,11 @@ class MerkleTree(PickledByKey):
         if pairs is None and values is not None:
             raise ParameterError("pairs", None, "the keys that belong to the values")
         columns = None if pairs is None else pair_columns(pairs, values)
+        if columns is not None:
+            _require_pairs(columns[0], order)
         if order == "hash":
             count = _DEFAULT_LEAVES if leaves is None else whole(leaves, "leaves", 1, 2**24)
+            fits(_LEAF_BYTES * count, "leaves", count)
             self._native = _core.merkle_hashed(hash, encoding, count, *_range(ring, range))
         elif order == "key":
             self._native = _core.merkle_sorted(hash, encoding, _splits(splits, leaves, columns))
@@ -486,6 +494,7 @@ class MerkleTree(PickledByKey):
         Ctrl-C interrupts the call while pairs are read and hashed, and at any point if the tree was empty.
         """
         columns = pair_columns(pairs, values)
+        _require_pairs(columns[0], "hash")  # its leaves exist already
         with _errors_name_pairs(values):
             self._native.update(*columns)
 
@@ -616,6 +625,12 @@ def _range(ring: HashRing | None, given: tuple[int, int] | Range | None) -> tupl
     except (TypeError, ValueError):
         raise ParameterTypeError("range", given, "a Range, or the first and the last position") from None
     return hash_, bits, whole(first, "range", 0, 2**bits - 1), whole(last, "range", 0, 2**bits - 1)
+
+
+def _require_pairs(keys: Column, order: str) -> None:
+    """Raise ``OutOfMemory`` unless so many pairs fit. In the order of keys, each may have a leaf with its bounds."""
+    count = key_count(keys)
+    fits(count * _PAIR_BYTES * (2 if order == "key" else 1), "the number of pairs", count, threads=cores())
 
 
 def _splits(splits: Any, leaves: int | None, columns: Any) -> list[Any]:

@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from .. import _core
 from .._keys import PickledByKey, is_own
+from .._support._room import fits
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._overrides import overrides, refuse_overrides
 from ..units import text
@@ -221,7 +222,13 @@ class Placement(PickledByKey):
             If a name exists already, a weight is not above zero, or the placement does not support weights or racks.
             Nothing is changed then.
         """
-        self._built_in("add(node)").add(*self._servers(self._require_names(nodes), weights, racks))
+        native, servers = self._built_in("add(node)"), self._servers(self._require_names(nodes), weights, racks)
+        self._require_room_to_change(sum(servers[1]))
+        native.add(*servers)
+
+    def _require_room_to_change(self, _added_weight: float = 0.0, /) -> None:
+        """Raise ``OutOfMemory`` unless its tables can be built again, for servers with so much more weight."""
+        fits(2.5 * self._native.size_bytes(), "the size of the placement in bytes", self._native.size_bytes())
 
     @staticmethod
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
@@ -237,12 +244,16 @@ class Placement(PickledByKey):
         ParameterError
             If no server would be left.
         """
-        self._built_in("remove(node)").remove(names_of(self._require_names(nodes)))
+        native = self._built_in("remove(node)")
+        self._require_room_to_change()
+        native.remove(names_of(self._require_names(nodes)))
 
     def reweight(self, node: str, weight: float) -> None:
         """Change the weight of a server."""
         text(node, "node", "the name of a node")
-        self._built_in("reweight(node, weight)").reweight(node, number(weight, "weight"))
+        native, weight = self._built_in("reweight(node, weight)"), number(weight, "weight")
+        self._require_room_to_change(weight)
+        native.reweight(node, weight)
 
     def copy(self: _P) -> _P:
         """Return an independent copy."""

@@ -12,12 +12,13 @@ import numpy.typing as npt
 from .. import _core, units
 from .._compat._saved import Savable
 from .._support import _deferred
+from .._support._room import fits
 from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns
 from ..units import Bandwidth, Size, choice, flag, real
-from ._keys import Keys, column, reiterable
+from ._keys import Keys, column, key_count, reiterable
 from ._servers import names_of, require_every_node, whole
 from .ring import HashRing
 
@@ -215,6 +216,8 @@ def movement_plan(
         ring._refuse_custom(parameter, "a movement plan")
     order = choice(order, "order", ("endangered", "largest", "ring"))
     failed = names_of(lost, "lost") if not isinstance(lost, tuple) or lost else []
+    ring_bytes = before._native.size_bytes() + after._native.size_bytes()
+    fits(2 * ring_bytes, "the size of the rings in bytes", ring_bytes)
     found = _core.transfers(
         before._native,
         after._native,
@@ -250,7 +253,8 @@ def _content(keys: Keys | None, sizes: Any) -> dict[str, Any]:
     if keys is None:
         return {}
     taken = column(reiterable(keys))
-    count = len(taken[1]) // max(taken[2], 1)
+    count = key_count(taken)
+    fits(100 * count, "the number of keys", count)
     if sizes is None:
         return {"keys": taken, "sizes": np.ones(count, np.uint64)}
     try:

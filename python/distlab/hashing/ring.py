@@ -18,8 +18,8 @@ from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors._overrides import bypasses
 from ..errors.guesses import suggests_options
 from ..units import choice, flag, text
-from ._keys import Key, Keys, column
-from ._servers import Nodes, Racks, Weights, hash_name, require_every_node, servers_of, whole
+from ._keys import Key, Keys, column, key_count
+from ._servers import Nodes, Racks, Weights, hash_name, require_every_node, require_tokens, servers_of, whole
 from .assignment import Positions, RingAssignment, assign
 from .measure import Load, load_of
 from .placement import OVERRIDE_LOOKUP, Placement, replicas_of
@@ -160,13 +160,15 @@ class HashRing(Placement):
             require_every_node(given, names, "tokens", "positions")
         if vnodes is None:
             vnodes = max(1, *map(len, given.values())) if given else bits
+        vnodes = whole(vnodes, "vnodes", 1, 2**24)
+        require_tokens(vnodes * sum(weights_) if given is None else sum(map(len, given.values())))
         self._native = _core.hash_ring(
             names,
             weights_,
             racks_,
             bits=bits,
             hash=hash,
-            vnodes=whole(vnodes, "vnodes", 1, 2**24),
+            vnodes=vnodes,
             placement="given" if given is not None else placement or "hashed",
             seed=seed,
             tokens=None if given is None else [given[name] for name in names],
@@ -342,10 +344,18 @@ class HashRing(Placement):
             return cls._of_library(nodes, weights, "uhashring-ketama", "ketama", 32, 40 if vnodes is None else vnodes)
         return cls._of_library(nodes, weights, "uhashring", "md5", 128, 160 if vnodes is None else vnodes)
 
+    def _require_room_to_change(self, added_weight: float = 0.0, /) -> None:
+        super()._require_room_to_change()
+        _, _, vnodes, rule = self._native.ring_settings()
+        if rule != "given" and "ketama" not in rule:
+            require_tokens(vnodes * (sum(self._native.weights()) + added_weight))
+
     @classmethod
     def _of_library(cls, nodes: Nodes, weights: Weights, rule: str, hash_: str, bits: int, vnodes: int) -> HashRing:
         servers = servers_of(nodes, weights)
         vnodes = whole(vnodes, "vnodes", 1, 2**24)
+        # Ketama divides four points for each of its hashes among the servers, whatever the scale of their weights.
+        require_tokens(vnodes * (4 * len(servers[0]) if "ketama" in rule else sum(servers[1])))
         return cls._of(_core.hash_ring(*servers, bits=bits, hash=hash_, vnodes=vnodes, placement=rule, seed=0))
 
     @property
@@ -446,7 +456,7 @@ class HashRing(Placement):
         if self._is_custom:
             return replicas_of(self, keys, self._copies(n), **({} if flag(racks, "racks") else {"racks": False}))
         (kind, data, width), copies = column(keys), self._copies(n)
-        fits(4 * copies * (len(data) // max(width, 1)), "n", copies)
+        fits(4 * copies * key_count((kind, data, width)), "n", copies)
         return self._native.preference_lists((kind, data, width), copies, flag(racks, "racks"))
 
     def _copies(self, n: int) -> int:

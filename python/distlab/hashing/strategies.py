@@ -13,7 +13,7 @@ import numpy.typing as npt
 from .. import _core, units
 from .._compat._saved import Savable, savable
 from .._support import _deferred
-from .._support._room import collected
+from .._support._room import collected, fits
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._overrides import bypasses
@@ -107,15 +107,14 @@ def dynamo_loads(
     for name, value, needed in (("tokens", tokens, strategy != 3), ("partitions", partitions, strategy != 1)):
         if needed == (value is None):
             raise ParameterError(name, value, f"{'a number' if needed else 'None'} with strategy {strategy}")
-    return _core.dynamo_loads(
-        strategy,
-        whole(nodes, "nodes", 1, 2**20),
-        whole(copies, "copies", 1, 2**20),
-        0 if tokens is None else whole(tokens, "tokens", 1, 2**26),
-        0 if partitions is None else whole(partitions, "partitions", 1, 2**26),
-        whole(rings, "rings", 1, 2**26),
-        whole(seed, "seed", 0, 2**64 - 1),
-    )
+    nodes, copies = whole(nodes, "nodes", 1, 2**20), whole(copies, "copies", 1, 2**20)
+    tokens = 0 if tokens is None else whole(tokens, "tokens", 1, 2**26)
+    partitions = 0 if partitions is None else whole(partitions, "partitions", 1, 2**26)
+    rings = whole(rings, "rings", 1, 2**26)
+    if nodes * tokens <= 2**26 and nodes * rings <= 2**28:  # the native module refuses more
+        size = nodes * (40 * tokens + 8 * rings) + 4 * partitions * (strategy == 3)
+        fits(size, "(nodes, tokens, partitions, rings)", (nodes, tokens, partitions, rings))
+    return _core.dynamo_loads(strategy, nodes, copies, tokens, partitions, rings, whole(seed, "seed", 0, 2**64 - 1))
 
 
 def dynamo_efficiency(
@@ -415,9 +414,11 @@ class EqualPartitions(Placement):
         hash: str = "xxh3",  # noqa: A002
         seed: int = 0,
     ) -> None:
+        partitions = whole(partitions, "partitions", 1, 2**26)
+        fits(12 * partitions, "partitions", partitions)  # a lookup of many keys copies the table
         self._native = _core.Partitions(
             equal_servers_of(nodes)[0],
-            whole(partitions, "partitions", 1, 2**26),
+            partitions,
             whole(copies, "copies", 1, 2**20),
             hash_name(hash),
             whole(seed, "seed", 0, 2**64 - 1),

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Sized
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from .. import _core, units
 from .._support._printable import printable
+from .._support._room import fits
 from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ._custom_policies import CustomPolicy
 from ._question_text import References, read_frames
@@ -35,6 +36,10 @@ _NEEDS = {
     "s3-fifo": ("loaded", "uses"),
 }
 """The facts about the initial pages on which each policy depends."""
+
+
+_INITIAL_PAGE_BYTES = 400
+"""The memory for each initial page: its columns in Python and in the native module, and the policy's tables."""
 
 
 def _needs(policy: str | CustomPolicy) -> tuple[str, ...]:
@@ -89,6 +94,8 @@ def read(initial: Any, refs: Any, source: Any, policies: Sequence[str | CustomPo
         initial = digits if _has_one_digit_pages(source) else [int(digits)]
         if initial == digits and not (isinstance(refs, str) and refs.strip().isdigit()):
             raise _two_readings("initial", digits)
+    if isinstance(initial, Sized) and getattr(initial, "ndim", 1):
+        fits(_INITIAL_PAGE_BYTES * len(initial), "initial", f"{len(initial):,} pages", threads=1)
     columns = read_frames(initial) if isinstance(initial, str) else _listed(initial)
     if not columns["page"]:
         return Start()

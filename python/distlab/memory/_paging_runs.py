@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
@@ -9,11 +10,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
+from .._support._process import cores
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from . import _policies
 from ._custom_policies import CustomPolicy
 from ._given_frames import Start
+from ._paging_room import CUSTOM_PAGE_BYTES, PAGE_BYTES, require_tables
 
 _References: TypeAlias = tuple[NDArray[np.uint64], int, NDArray[np.bool_] | None]
 """The pages or addresses, the number of low bits to drop from them, and the writes."""
@@ -28,9 +31,17 @@ class Run(NamedTuple):
     policy: str | CustomPolicy
     settings: dict[str, Any]
 
+    def tracked_pages(self, frames: int) -> float:
+        """Return the most pages that it remembers, with the evicted ones that some policies keep."""
+        ghosts: float = max(1, self.settings.get("out_ratio") or 1, self.settings.get("ghost_ratio") or 1)
+        return frames * (1 + ghosts)
+
     def simulate(self, references: _References, frames: int, start: Start, *, details: bool) -> tuple[_Simulated, int]:
         """Return the result for one number of frames, and the number of write-backs whose page stayed in memory."""
-        initial = start.native([frames])
+        initial, page_bytes = start.native([frames]), PAGE_BYTES if isinstance(self.policy, str) else CUSTOM_PAGE_BYTES
+        is_opt = self.policy == "opt"
+        tracked = math.inf if is_opt else self.tracked_pages(frames)
+        require_tables(*references[:2], tracked, page_bytes=page_bytes, columns=details + is_opt)
         if isinstance(self.policy, str):
             return _core.paging_simulate(*references, self.policy, frames, self.settings, initial, details), 0
         chooser = self.policy.new(frames, self.settings["seed"])
@@ -84,6 +95,10 @@ def totals(references: _References, runs: Sequence[Run], frames: list[int], star
             found[:, row, column] = run.simulate(references, count, start, details=False)[0][:4]
     for settings, rows in alike.items():
         names = [str(runs[row].policy) for row in rows]
+        if "opt" in names or ("lru" in names and len(frames) > 1):  # next uses and stack distances track every page
+            require_tables(*references[:2], columns=1)
+        tracked, threads = runs[rows[0]].tracked_pages(max(frames)), min(cores(), len(rows) * len(frames))
+        require_tables(*references[:2], tracked, columns="opt" in names, threads=threads)
         columns = _core.paging_compare(*references, names, frames, dict(settings), initial)
         found[:, rows] = np.reshape(columns, (4, len(rows), len(frames)))
     return found

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, get_args
 from .._core import Contiguous, Paged
 from .._keys import PickledByKey
 from .._support import _deferred
+from .._support._room import fits
 from ..errors import ParameterError
 from ..errors._overrides import bypasses
 from ..units import Size, canonical
@@ -238,7 +239,10 @@ class PagedMemory(_Memory):
     _native = Paged
 
     def __init__(self, size: Size, page_size: Size) -> None:
-        self._core: Paged = Paged(_units(size, "size"), _units(page_size, "page_size"))
+        whole, page = _units(size, "size"), _units(page_size, "page_size")
+        if page and whole // page <= 2**26:  # the native module refuses others
+            fits(8 * (whole // page), "size", whole)
+        self._core: Paged = Paged(whole, page)
 
     @property
     def size(self) -> int:
@@ -260,7 +264,10 @@ class PagedMemory(_Memory):
         ParameterError
             If the owner already has frames, or the size is below 1.
         """
-        return self._core.allocate(arguments.name(owner, "owner"), _units(size, "size"))
+        name, wanted = arguments.name(owner, "owner"), _units(size, "size")
+        if wanted <= self.size:  # otherwise it is an AllocationError
+            fits(70 * (wanted // self.page_size), "size", wanted)  # each frame is listed here and in the result
+        return self._core.allocate(name, wanted)
 
     def free(self, owner: str) -> None:
         """Free the frames of ``owner``.

@@ -169,7 +169,7 @@ def working_set(
     return _core.generate_phases(
         _count(count),
         _positive(pages, "pages"),
-        _positive(working_set, "working_set"),
+        _table_length(working_set, "working_set", 48),
         _positive(phase_length, "phase_length"),
         _number(outside, "outside"),
         arguments.seed(seed),
@@ -237,7 +237,7 @@ def pointer_chase(count: int, *, nodes: int, node_size: Size = 64, base: int = 0
     """
     size = arguments.size(node_size, "node_size", most=2**64 - 1)
     return _core.generate_chase(
-        _count(count), _positive(nodes, "nodes"), size, arguments.address(base, "base"), arguments.seed(seed)
+        _count(count), _table_length(nodes, "nodes", 8), size, arguments.address(base, "base"), arguments.seed(seed)
     )
 
 
@@ -271,6 +271,13 @@ def mixed_loop(count: int, *, loop: int, pages: int, random_fraction: float = 0.
 
 def _integer(value: Any, parameter: str) -> int:
     return arguments.whole(value, parameter, "an integer", least=-math.inf, most=math.inf)
+
+
+def _table_length(value: Any, parameter: str, entry_bytes: int) -> int:
+    """Validate the length of a table that a generator keeps in memory."""
+    if (length := _positive(value, parameter)) <= 2**26:  # the native module refuses more
+        fits(entry_bytes * length, parameter, length)
+    return length
 
 
 def _count(value: Any, parameter: str = "count") -> int:

@@ -12,6 +12,7 @@ from numpy.typing import ArrayLike
 
 from .. import units
 from .._compat._saved import Savable
+from .._support._room import fits
 from .._support._rules import Rule, Rules, needs
 from ..distributions import Distribution, moments, upper_quantile_ns
 from ..errors import (
@@ -273,6 +274,8 @@ class Mmu:
         given = {name: value for name, value in locals().items() if name not in ("self", "geometry")}
         self.geometry = Geometry.of(getattr(geometry, "geometry", geometry), "geometry")
         self._config = configuration(self.geometry, given)
+        # A root table takes 4 bytes for 64 entries, in an array that doubles.
+        fits(int(processes) * 2 ** self.geometry.bits_per_level[0] // 8, "processes", processes)
         self._core = native_mmu(self._config)
 
     # Accesses

@@ -30,6 +30,7 @@ from . import _given_frames, _paging_runs, _policies
 from ._arguments import counted
 from ._custom_policies import Policy
 from ._pages_or_addresses import refuse_reference_bits, warn_of_addresses, warn_of_pages
+from ._paging_room import require_tables
 from ._policies import POLICIES
 from ._question_text import References, read_references
 
@@ -158,6 +159,7 @@ class Simulation(_Equal):
     @cached_property
     def pages(self) -> int:
         """The number of distinct pages."""
+        require_tables(self._pages, self._page_bits)
         return _core.paging_distinct(self._pages, self._page_bits)
 
     @property
@@ -704,6 +706,7 @@ def miss_ratio_curve(refs: _Refs, *, page_bits: int = 0) -> Curve:
     (10, 4)
     """
     pages, bits = _references(refs, page_bits)
+    require_tables(pages, bits)
     faults = _core.paging_misses(pages, bits)
     return Curve(np.arange(1, len(faults) + 1, dtype=np.int64), faults, len(pages))
 
@@ -731,7 +734,9 @@ def stack_distances(refs: _Refs, *, page_bits: int = 0) -> NDArray[np.uint32]:
     >>> paging.stack_distances([7, 8, 8, 7]).tolist()
     [0, 0, 1, 2]
     """
-    return _core.paging_distances(*_references(refs, page_bits))
+    pages, bits = _references(refs, page_bits)
+    require_tables(pages, bits, columns=1)
+    return _core.paging_distances(pages, bits)
 
 
 def _ratio(faults: NDArray[np.uint64], references: Any) -> NDArray[np.float64]:

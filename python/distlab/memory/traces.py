@@ -30,6 +30,7 @@ from ..errors import ParameterError, ParameterTypeError, TraceError, warn
 from . import _arguments as arguments
 from ._arguments import counted
 from ._csv_assumptions import can_reread, column_of_kinds, inspect_csv
+from ._paging_room import require_tables
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -350,6 +351,8 @@ class RequestTrace(Savable):
     ) -> None:
         object_ids = arguments.integers(objects, "objects", np.uint64, "integers from 0 to 2^64 - 1")
         count = len(object_ids)
+        if next is None:
+            require_tables(object_ids, 0, columns=1)
         following = _core.requests_next(object_ids) if next is None else _signed(next, count, "next")
         small = {"sizes": _uint32_column(sizes, count, "sizes", 1), "times": _uint32_column(times, count, "times", 0)}
         vars(self).update(objects=object_ids, next=following, **small)

@@ -311,6 +311,8 @@ pub struct Machine {
     pub(super) repeats: Repeats,
     /// The number of accesses and mapped pages so far, if the machine has custom policies.
     pub(super) custom_time: Option<i64>,
+    /// The most bytes that the simulator may use for page tables and pages.
+    pub(super) max_bytes: usize,
 }
 
 /// The effect of consecutive accesses to the same page on the state of a replacement policy.
@@ -352,6 +354,7 @@ impl Machine {
             decoder: AddressDecoder::new(&geometry),
             tables: Tables::new(&geometry),
             pages: Pages::default(),
+            max_bytes: super::system::MAX_SIMULATOR_BYTES,
             frames: Frames::new(config.frames, kind, options, end)?,
             swap: Swap::new(config.swap_slots),
             spaces: Vec::new(),

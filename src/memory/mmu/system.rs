@@ -47,7 +47,10 @@ impl Mapping {
 const MAX_PAGES_PER_CALL: u64 = 1 << 24;
 
 /// Maximum number of bytes that the simulator uses for the page tables and pages of one machine.
-const MAX_SIMULATOR_BYTES: usize = 750_000_000;
+pub(super) const MAX_SIMULATOR_BYTES: usize = 750_000_000;
+
+/// The bytes that a machine may take for each of those, with its frames and the spare capacity of its arrays.
+const SIMULATOR_OVERHEAD: usize = 4;
 
 fn check_page_count(range: Range, level: usize, machine: &Machine) -> Result<(), Error> {
     let pages = (range.end - range.first) >> machine.tables.shift(level);
@@ -67,10 +70,27 @@ impl Machine {
     /// `more` bytes.
     #[inline]
     pub(super) fn check_size(&self, more: usize) -> Result<(), Error> {
-        if self.tables.simulator_bytes() + self.pages.simulator_bytes() + more > MAX_SIMULATOR_BYTES {
-            return Err(Error::OutOfMemory { what: "memory for simulated page tables (at most 750 MB)" });
+        if self.simulator_bytes() + more > self.max_bytes {
+            let what = "memory for simulated page tables (at most 750 MB, and a quarter of the free memory)";
+            return Err(Error::OutOfMemory { what });
         }
         Ok(())
+    }
+
+    #[inline]
+    fn simulator_bytes(&self) -> usize {
+        self.tables.simulator_bytes() + self.pages.simulator_bytes()
+    }
+
+    /// Returns an upper bound of the bytes that a clone takes for page tables, pages and frames.
+    pub fn copied_bytes(&self) -> usize {
+        SIMULATOR_OVERHEAD * self.simulator_bytes()
+    }
+
+    /// Limits its growth to so many `free` bytes of the simulator's own memory.
+    pub fn limit_growth(&mut self, free: usize) {
+        self.max_bytes =
+            MAX_SIMULATOR_BYTES.min(self.simulator_bytes().saturating_add(free) / SIMULATOR_OVERHEAD);
     }
 
     /// Creates a process with an empty address space, and returns its identifier.

@@ -128,6 +128,11 @@ pub fn resident_bytes(py: Python<'_>) -> PyResult<usize> {
     module(py)?.call_method0(intern!(py, "resident_size"))?.extract()
 }
 
+/// Returns the bytes that work on so many new `threads` may allocate.
+pub fn free_bytes(py: Python<'_>, threads: usize) -> PyResult<usize> {
+    module(py)?.call_method1(intern!(py, "free_size"), (threads,))?.extract()
+}
+
 /// Returns the Python module of these checks.
 pub fn module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
     py.import(intern!(py, "distlab._support._room"))

@@ -10,6 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._support import _deferred
+from ..._support._room import fits
 from ..._support._rules import Rule, Rules, harmless, needs, not_with, refused
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
@@ -761,6 +762,7 @@ def _check_size(config: Mapping[str, Any], members: int, *, compares: bool) -> N
     if compares and replicas * config["leaves"] > MAX_LEAVES:
         allowed = f"at most {MAX_LEAVES // replicas:,}: each of {replicas:,} replicas of partitions has a Merkle tree"
         raise ParameterError("leaves", config["leaves"], allowed)
+    fits(80 * tokens + 20 * replicas, "the number of tokens and of replicas of partitions", (tokens, replicas))
 
 
 def _interval(period: Duration | None, parameter: str) -> int | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
+from contextlib import suppress
 from threading import Event
 from typing import Any, NamedTuple
 
@@ -13,8 +14,10 @@ from ..._core import run_plain_pool
 from ..._parallel._batches import Work
 from ..._parallel._runner import HERE, Runner
 from ..._support._process import cores
-from ..._support._room import fits
+from ..._support._room import fits, free_size
 from ...checkers.records import Latency
+from ...cluster.hardware import machine_of
+from ...cluster.network import Disk
 from ...cluster.workloads.workload import Load
 from ...distributions import Distribution, Exponential
 from .cluster import FIRST_CLIENT, LoadBalancer
@@ -29,8 +32,11 @@ REQUESTS_PER_SLICE = 20_000
 Measure = Callable[[LoadBalancer, Latency], Any]
 """Takes a pool and the latencies of its workload. A plain pool has not run, since it needs no world."""
 
-ENGINE_OPTIONS = ("hardware", "service", "disk", "check_invariants", "manual", "limits")
-"""The options of every cluster that only the engine has. ``plain.rs`` lists those of a pool and of its network."""
+REQUEST_BYTES = 120
+"""The peak memory of a run for each request: its times, their statistics, and its place in a queue."""
+
+ENGINE_OPTIONS = ("check_invariants", "manual", "limits")
+"""The options besides costs that only the engine has. ``plain.rs`` lists those of a pool and of its network."""
 
 
 class Variant(NamedTuple):
@@ -42,6 +48,12 @@ class Variant(NamedTuple):
     def has_users_code(self) -> bool:
         """Return whether a run may call the user's functions, whose side effects must keep their thread and order."""
         return bool(self.pool._code) or not isinstance(self.options.get("check_invariants", False), bool)
+
+    def needs_engine(self) -> bool:
+        """Return whether processors or disks take time, or an option of ``ENGINE_OPTIONS`` is in use."""
+        machine = machine_of(self.options, self.pool._traits.hardware, is_service=False)
+        has_costs = machine.service is not None or machine.disk != Disk()
+        return has_costs or any(self.options.get(name) not in (None, False) for name in ENGINE_OPTIONS)
 
 
 class Point(NamedTuple):
@@ -57,9 +69,12 @@ def run_all(points: Sequence[Point], seeds: Sequence[int], requests: int, measur
     each = len(seeds) or 1
     total = each * len(points)
     fits(8 * min(requests, REQUESTS_PER_SLICE) * total, "seeds", each)
-    np.empty(16 << 20, np.uint8)  # once it is freed, glibc reuses the pages of smaller arrays, which saves a fifth
+    fits(REQUEST_BYTES * requests, "requests", requests)
+    with suppress(MemoryError):
+        np.empty(16 << 20, np.uint8)  # once it is freed, glibc reuses the pages of smaller arrays, which saves a fifth
     work = _Runs(points, seeds, requests, measure)
     work.jobs = min(cores(), total, MAX_REQUESTS_AT_ONCE // requests)
+    work.jobs = min(work.jobs, free_size(threads=work.jobs) // (REQUEST_BYTES * requests))
     is_serial = work.jobs < 2 or any(point.variant.has_users_code() for point in points)
     with Runner(range(total)) as runner:
         found = [done.result for done in runner.in_order(work, HERE if is_serial else None)]
@@ -88,8 +103,7 @@ class _Runs(Work):
             workload = workload | {"clients": [FIRST_CLIENT], "cost": _cost(pool, workload)}
         else:
             pool = variant.pool.fork()
-        needs_engine = any(variant.options.get(name) is not None for name in ENGINE_OPTIONS) or "trace" in workload
-        return pool, pool.workload(**workload), seconds, needs_engine
+        return pool, pool.workload(**workload), seconds, variant.needs_engine() or "trace" in workload
 
     @staticmethod
     def execute(shared: Any, part: Any, _is_overdue: object) -> tuple[int, Any]:

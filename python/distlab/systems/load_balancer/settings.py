@@ -19,6 +19,7 @@ import numpy as np
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import nanoseconds
+from ..._support._room import fits
 from ..._support._rules import Rule, Rules
 from ...distributions import Distribution, in_seconds
 from ...errors import ParameterError, ParameterTypeError
@@ -71,6 +72,9 @@ MAX_WEIGHT = 1_000_000
 
 VNODES = 64
 """The virtual nodes of a server with weight 1 under the policy ``"hash"``: the default of ``HashRing``."""
+
+POINT_BYTES = 80
+"""The peak memory for each point while a hash ring is built."""
 
 MAX_POINTS = 2**22
 """The maximum number of virtual nodes on the rings of all balancers together."""
@@ -358,9 +362,11 @@ def points_of(weight: float, vnodes: int | None) -> int:
 def check_ring(settings: PoolSettings, parameter: str, value: Any) -> None:
     """Reject weights whose hash rings would be too large."""
     vnodes = settings.vnodes or VNODES
-    if len(settings.balancers) * sum(points_of(weight, vnodes) for weight in settings.weights.values()) > MAX_POINTS:
+    points = len(settings.balancers) * sum(points_of(weight, vnodes) for weight in settings.weights.values())
+    if points > MAX_POINTS:
         allowed = f"a sum of weights times balancers of at most {MAX_POINTS // vnodes:,} under the policy 'hash'"
         raise ParameterError(parameter, value, allowed)
+    fits(POINT_BYTES * points, "the number of virtual nodes", points)
 
 
 def _codel(argument: Argument) -> tuple[float, float] | None:

@@ -4,6 +4,7 @@ use distlab_memory::mmu::{Batch, Config, Error, Machine, Replayed, Replayer, Res
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
 use distlab_py_convert::interrupt::{Cancellation, run_interruptible};
+use distlab_py_convert::room;
 use distlab_sim::parallel::in_pool;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
@@ -35,11 +36,13 @@ pub fn mmu_compare<'py>(
     let processes = processes.as_ref().map(|it| it.as_slice()).transpose()?;
     let addresses = addresses.as_slice()?;
     let batch = Batch { addresses, kinds, processes, supervisor: false, lenient: false };
+    let threads = crate::available_cores().min(configs.len()).max(1);
+    let free = room::free_bytes(py, threads)? / threads;
     let found = run_interruptible(py, |cancelled| {
         in_pool(|| {
             configs
                 .par_iter()
-                .map(|config| replay(config, batch, parts, cancelled))
+                .map(|config| replay(config, batch, parts, free, cancelled))
                 .collect::<Result<Vec<_>, _>>()
         })
     })?;
@@ -47,14 +50,16 @@ pub fn mmu_compare<'py>(
     found.iter().map(|it| to_python(py, None, it)).collect()
 }
 
-/// Replays the batch on one new machine. An error is returned with the index of its access.
+/// Replays the batch on one new machine, which may take `free` bytes. An error is returned with the index of its access.
 fn replay(
     config: &Config,
     batch: Batch<'_>,
     parts: usize,
+    free: usize,
     cancelled: &Cancellation,
 ) -> Result<Compared, (usize, Error)> {
     let mut machine = Machine::new(config).map_err(|it| (0, it.into()))?;
+    machine.limit_growth(free);
     let mut replayer = Replayer::new(&machine, batch, Results::default(), parts);
     while !replayer.is_done() && !cancelled.is_requested() {
         replayer.step(&mut machine)?;

@@ -7,6 +7,7 @@ use distlab_memory::mmu::{
 use distlab_memory::paging::{Chooser, Failure};
 use distlab_py_convert::bridge::{from_python, to_python};
 use distlab_py_convert::errors::{class, from_invalid};
+use distlab_py_convert::room;
 use distlab_sim::Invalid;
 use numpy::{PyArray1, PyArrayMethods, PyReadonlyArray1};
 use parking_lot::Mutex;
@@ -30,6 +31,9 @@ pub fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyRes
     to_python(py, None, &geometry)
 }
 
+/// The most accesses of a replay that takes less time than a look at the free memory.
+const SHORT_REPLAY: usize = 1 << 12;
+
 /// A simulated machine with an MMU, physical memory and swap.
 #[pyclass(frozen, module = "distlab._core")]
 pub struct Mmu {
@@ -51,12 +55,14 @@ impl Mmu {
     /// refer to them by index, and so does `of_frames`.
     #[new]
     fn new(
+        py: Python<'_>,
         config: &Bound<'_, PyDict>,
         policies: Vec<Bound<'_, PyAny>>,
         of_frames: Option<u32>,
     ) -> PyResult<Self> {
         let config: Config = from_python(config.as_any(), None, "mmu")?;
         let mut machine = Machine::new(&config).map_err(from_invalid)?;
+        machine.limit_growth(room::free_bytes(py, 0)?);
         let mut make = |number: u32, slots: usize| -> Result<Box<dyn Chooser>, Failure> {
             let policy = policies.get(number as usize).ok_or("no such policy")?.call1((slots,))?;
             Ok(Box::new(PythonChooser::new(&policy)?))
@@ -70,6 +76,7 @@ impl Mmu {
 
     /// Returns an independent copy of the machine in its current state.
     fn copy(&self, py: Python<'_>) -> PyResult<Self> {
+        room::require(self.with_machine(py, |machine| machine.copied_bytes())?, "copying the MMU")?;
         let mut machine = self.with_machine(py, |it| it.clone())?;
         match machine.take_failure() {
             Some(failure) => Err(raised(failure)),
@@ -119,6 +126,10 @@ impl Mmu {
             outcomes: outcomes.as_mut().map(|it| it.as_slice_mut()).transpose()?,
             latencies: latencies.as_mut().map(|it| it.as_slice_mut()).transpose()?,
         };
+        if addresses.len() > SHORT_REPLAY {
+            let free = room::free_bytes(py, 0)?;
+            self.with_machine(py, |machine| machine.limit_growth(free))?;
+        }
         let mut replayer = self.with_machine(py, |machine| Replayer::new(machine, batch, results, parts))?;
         while !replayer.is_done() {
             py.check_signals()?;

@@ -103,7 +103,8 @@ NEEDING_OTHERS |= {"error_status", "listen_backlog"}
 
 def test_every_option_of_a_pool_is_classified():
     options = inspect.signature(dl.LoadBalancer.__init__).parameters.keys() - {"self", "options", "random_start"}
-    assert options <= {*PLAIN, *OTHERS, *NEEDING_OTHERS, *_runs.ENGINE_OPTIONS, "seed", "network", "trace"}
+    machine = {"hardware", "service", "disk", "network"}
+    assert options <= {*PLAIN, *OTHERS, *NEEDING_OTHERS, *_runs.ENGINE_OPTIONS, *machine, "seed", "trace"}
 
 
 @pytest.mark.parametrize("option", OTHERS)
@@ -119,6 +120,12 @@ def test_other_options_are_left_to_the_engine(option):
         ({"network": dl.Network(latency="2ms"), "workers": 2, "keys": dl.Zipf(10), "seed": 4}, True),
         ({"service": "0.1ms", "work": dl.Exponential("10ms")}, False),
         ({"check_invariants": True}, False),
+        ({"hardware": "ideal"}, True),
+        ({"hardware": dl.Hardware(), "check_invariants": False}, True),
+        ({"hardware": dl.Hardware(network=dl.Network(latency="2ms"))}, True),
+        ({"hardware": dl.Hardware(service="0.1ms")}, False),
+        ({"hardware": dl.Hardware(network=dl.Network(interface="1Mbps"))}, False),
+        ({"hardware": "lan", "network": dl.Network(latency="2ms")}, False),
     ],
 )
 def test_a_comparison_has_the_figures_of_the_engine(monkeypatch, options, is_plain):
