@@ -308,6 +308,128 @@ class Payloads:
     def read(self, ids: list[int], nodes: list[str]) -> dict[int, Any]:
         """Return those of the messages that are kept, as ``World.pending`` shows them. ``nodes`` are the names."""
 
+_Owner: TypeAlias = tuple[str, int]
+_Leg: TypeAlias = tuple[int, int, str, str, Scope | None, Scope | None, bool]
+
+@final
+class Scope:
+    """A stretch of a recorded step whose effects serve the same operations. Those of the outermost are its input's."""
+
+    def __eq__(self, other: object, /) -> bool: ...
+    def __hash__(self) -> int: ...
+    @property
+    def owners(self) -> frozenset[_Owner]:
+        """The operations that it serves."""
+
+    @property
+    def enders(self) -> frozenset[_Owner]:
+        """The operations whose work has ended its wait: those that its handler served before, except fellow waiters."""
+
+    @property
+    def reason(self) -> str | None:
+        """The reason why its operations have waited; None for the outermost."""
+
+    @property
+    def outermost(self) -> Scope:
+        """The scope of its step's input."""
+
+    @property
+    def is_held(self) -> bool:
+        """Whether one of its outputs still waits for the disk at the end of the steps."""
+
+    @property
+    def step(self) -> int:
+        """The number of its step, which the remaining properties describe."""
+
+    @property
+    def time(self) -> int: ...
+    @property
+    def trigger(self) -> str: ...
+    @property
+    def lane(self) -> str:
+        """The node at which the step is shown: the host of a guest."""
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the run has recorded the marks of the step. Otherwise it serves no operation."""
+
+    @property
+    def input_text(self) -> str:
+        """The text of a user's timer, or the kind of a node's message to itself; otherwise empty."""
+
+    @property
+    def arrival(self) -> tuple[str, str | None] | None:
+        """The label of the input and the lane of its sender, if it is a timer or has arrived within the rows."""
+
+    @property
+    def service_start(self) -> int | None:
+        """The time at which the processor began on the input, if that has waited for the processor."""
+
+    @property
+    def ready(self) -> int | None:
+        """The time at which the input was due or served, if it has then waited for a resume."""
+
+    def since(self, owner: _Owner) -> Scope | None:
+        """Return the scope in which an operation was left to wait, if this one has resumed it."""
+
+    def attempt(self, owner: _Owner, until_ns: int, limit: int) -> list[tuple[str, str, str | None]]:
+        """Return the first messages of an operation in the step: kind, receiver, and the reason of a drop by a time."""
+
+@final
+class Causes:
+    """The scopes of some steps of a full trace.
+
+    Operations that began before the steps are not known. ``cluster/workloads/causes.py`` describes owners and legs.
+    """
+
+    @property
+    def work(self) -> int:
+        """The cost of reading them: the number of steps, and of the operations that were updated for each."""
+
+    def owner(self, part: str, number: int) -> _Owner:
+        """Return the operation with a number in a part. That of an outside client has another in the whole system."""
+
+    def first_of(self, owner: _Owner) -> Scope | None:
+        """Return the scope in which an operation has begun."""
+
+    def last_of(self, owner: _Owner) -> Scope | None:
+        """Return the scope of an operation's response, or else the latest one that has served it."""
+
+    def calls_for(self, owner: _Owner) -> list[_Owner]:
+        """Return the calls between parts that serve an operation."""
+
+    def of_event(self, id: int) -> Scope | None:
+        """Return the scope that has sent a message or armed a timer."""
+
+    def of_row(self, number: int) -> Scope | None:
+        """Return the scope that has made a row, such as a note or a write."""
+
+    def of_step(self, number: int) -> list[Scope]:
+        """Return the scopes of a step, the outermost first."""
+
+    def of_waits(self, number: int) -> list[Scope]:
+        """Return the scope of each write and output of a step that has waited for the disk."""
+
+    def path(self, owner: _Owner, called_ns: int, until_ns: int) -> list[_Leg]: ...
+    def waits(self, owner: _Owner, scopes: list[Scope]) -> list[_Leg]: ...
+    def with_outages(self, start: int, end: int, lane: str, kind: str, after: Scope | None) -> list[_Leg]: ...
+
+@final
+class CauseReader:
+    """Reads the causes of the steps of one run. ``World.cause_reader`` returns one that has the run's world."""
+
+    def __new__(cls, nodes: list[tuple[str, int, str]]) -> CauseReader:
+        """Take the name of each node, the index of the node at which it is shown, and the name of its part."""
+
+    def oldest_row(self) -> tuple[int, int] | None:
+        """Return the number and the time of the oldest row that the world's trace has kept."""
+
+    def of_period(self, begin_ns: int, end_ns: int, earlier_rows: int) -> Causes | None:
+        """Read the world's steps in a period and in some earlier rows; None if the period lacks steps or marks."""
+
+    def of_records(self, records: Sequence[Any], first_row: int, columns: Mapping[str, Any]) -> Causes:
+        """Read records of ``cluster/steps.py``, with the columns of a trace from a row on."""
+
 @final
 class World:
     """A deterministic simulation of nodes and their network.
@@ -658,6 +780,9 @@ class World:
         event ids as (first, count), whether it has changed (the state, the role), its waits, its timer's text and its
         marks. See ``cluster/steps.py``.
         """
+
+    def cause_reader(self, nodes: list[tuple[str, int, str]]) -> CauseReader:
+        """Return a reader of the operations that this world's steps have served."""
 
     def timeline(self) -> TimelineColumns:
         """Return the starts, roles and faults that the trace has recorded."""

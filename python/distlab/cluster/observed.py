@@ -359,6 +359,10 @@ class Observed(ClusterInterface):
         if trace.level == "summary":
             with suppress(ParameterError):  # a part may lack its counters
                 trace._message_kinds = sorted(self._world.metrics()["kinds"])
+        return self._with_lapses(trace)
+
+    def _with_lapses(self, trace: Trace) -> Trace:
+        """Tell a trace of this cluster when its level was lower, and when it was cleared."""
         if self._trace_mark is not None:
             trace._lapses, trace._was_just_set = self._trace_lapses, not self._has_left_out_rows()
         return trace

@@ -3,6 +3,7 @@
 #![allow(missing_docs)] // only the bindings use this crate
 
 mod actor;
+mod causes;
 mod client;
 mod codec;
 mod context;
@@ -37,6 +38,9 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<world::PyPayloads>()?;
     m.add_class::<world::PyRouter>()?;
+    m.add_class::<causes::CauseReader>()?;
+    m.add_class::<causes::PyCauses>()?;
+    m.add_class::<causes::PyScope>()?;
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     m.add_class::<traced::PyTracedCommand>()?;
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

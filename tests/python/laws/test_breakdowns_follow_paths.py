@@ -9,9 +9,8 @@ from collections import Counter
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.path import causes_during
+from distlab.cluster.workloads.causes import causes_during, legs_of
 from distlab.cluster.workloads.ranking import Ranking
-from distlab.cluster.workloads.walks import legs_of
 from distlab.systems.joined.milestones import RequestLog, Stage
 from distlab.systems.joined.spans import Spans
 from support import catalogue
@@ -98,7 +97,7 @@ def drawn_run(seed, *, is_harsh, trace="full"):
 
 def activity_of(leg):
     if leg.kind == "processor":  # a pool's server names it as the reason of a timer, which no other input has
-        return "work" if leg.after.step.trigger != "deliver" else "waiting"
+        return "work" if leg.after.trigger != "deliver" else "waiting"
     return "waiting" if leg.kind in WAITS else leg.kind
 
 
@@ -151,7 +150,7 @@ def disagreements(site):
         for index, leg in enumerate(legs):
             is_timer = leg.kind in TIMERS or (leg.after is not None and leg.after.reason in TIMERS)
             is_timer |= leg.kind in ("pause", "freeze", "down") and any(
-                other.kind in TIMERS and other.after is leg.after for other in legs[max(index - 2, 0) : index + 3]
+                other.kind in TIMERS and other.after == leg.after for other in legs[max(index - 2, 0) : index + 3]
             )
             for segment in segments:
                 if segment.use == "waiting" and activity_of(leg) == "work" and is_sharing(site[segment.part]):

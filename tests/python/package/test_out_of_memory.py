@@ -67,6 +67,23 @@ def test_saving_loading_and_reading_are_refused_under_ulimit():
     assert all(f"{task} needs about" in text for task in ("saving", "loading this file", "reading the history"))
 
 
+@pytest.mark.thorough
+def test_paths_and_breakdowns_work_or_are_refused_under_ulimit():
+    code = """
+raft = dl.Raft(3, hardware="datacenter", seed=1, trace="full").run_for("1s")
+load = raft.workload(rate=4000, until="8s")
+raft.at("1.3s").crash("n0", "n1", duration="6s").run(until="9s")
+load.path(0), load.summary(start=8).breakdown()  # imports their modules
+for megabytes in (12, 20, 30, 45, 1000):
+    leave(megabytes)
+    for task in (lambda: load.path(0.99), lambda: load.summary(start=0).breakdown()):
+        refused(lambda: task() and print("works"))
+"""
+    lines = output(code).splitlines()
+    assert any("reading the causes of the steps needs about" in line for line in lines)
+    assert lines[-2:] == ["works", "works"]
+
+
 def program(*arguments):
     """Run Python with these arguments, and return the last line of its output."""
     environment = os.environ | {"PYTHONPATH": os.pathsep.join([str(PYTHON_TESTS), *sys.path]), "MPLBACKEND": "agg"}

@@ -5,13 +5,12 @@ from collections import Counter
 from itertools import pairwise
 
 from distlab.cluster.steps import records_of
-from distlab.cluster.workloads.causes import Causes
-from distlab.cluster.workloads.walks import legs_of
+from distlab.cluster.workloads.causes import causes_among, legs_of
 
 
 def causes_of(cluster):
     records = records_of(cluster._view.handler_calls(0, sys.maxsize), with_kills=True)
-    return Causes(cluster.trace, records, cluster)
+    return causes_among(cluster.trace, records, cluster)
 
 
 def owners_of(causes, message):

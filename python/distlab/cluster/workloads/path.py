@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -13,17 +12,27 @@ import numpy as np
 from ... import units
 from ..._compat._saved import Savable
 from ..._support._printable import printable
-from ...checkers._trace_gaps import Gap
-from ...checkers.records import Trace, table
-from ...errors import ParameterError
+from ...checkers.records import table
 from ...frames import Columns
-from ..steps import records_of
 from .breakdown import ADVICE, Breakdown
-from .causes import UNATTRIBUTED, Causes, Owner
+from .causes import (
+    NETWORK,
+    PROCESSOR,
+    QUEUE,
+    RETRY,
+    TIMER,
+    UNANSWERED,
+    UNATTRIBUTED,
+    Leg,
+    Owner,
+    Periods,
+    causes_during,
+    legs_of,
+)
 from .ranking import Integers, Ranking
-from .walks import NETWORK, PROCESSOR, QUEUE, RETRY, TIMER, UNANSWERED, Leg, legs_of
 
 if TYPE_CHECKING:
+    from ..._core import Scope
     from ..base import Cluster
 
 __all__ = ["PathPart", "RequestPath"]
@@ -138,30 +147,6 @@ class RequestPath(Savable):
         return table(list(_HEADINGS), self._rows(), self._heading())
 
 
-def causes_during(cluster: Cluster, begin_ns: int, end_ns: int, what: str, earlier_rows: int = 0) -> Causes:
-    """Read the steps of a cluster's system in a period. Refuse if they are not all recorded."""
-    return _read(cluster._whole, _full_trace(cluster._whole, begin_ns, what), begin_ns, end_ns, earlier_rows)
-
-
-def _full_trace(whole: Cluster, begin_ns: int, what: str) -> Trace:
-    return whole.trace._checked(what, "full", refuse=Gap.ANY, since=math.nextafter(units.seconds(begin_ns), math.inf))
-
-
-def _read(whole: Cluster, trace: Trace, begin_ns: int, end_ns: int, earlier_rows: int = 0) -> Causes:
-    first = int(np.searchsorted(trace.columns["time"], units.seconds(begin_ns)))
-    last = int(np.searchsorted(trace.columns["time"], units.seconds(end_ns), "right"))
-    rows = trace.dropped + max(first - earlier_rows, 0), trace.dropped + last
-    records = records_of(whole._view.handler_calls(*rows), with_kills=True)
-    has_responses = trace.columns["kinds"].index("reply") in trace.columns["kind"][first:last]
-    if (has_responses and not records) or any(step.marks is None and step.time >= begin_ns for step in records):
-        problem = (
-            "the trace does not say which operations these steps have served. Real processes do not record that, "
-            'a loaded file may lack it, and very large batches evict it; simulate the run with trace="full"'
-        )
-        raise ParameterError("cluster", whole, "a simulated cluster with a full trace", problem)
-    return Causes(trace, records, whole, rows[0])
-
-
 def path_of(cluster: Cluster, number: int, request: str) -> RequestPath:
     """Return the path of the operation with a number in a cluster, or in a part."""
     op = cluster._view.operation(number)
@@ -170,20 +155,20 @@ def path_of(cluster: Cluster, number: int, request: str) -> RequestPath:
     owner = causes.owner(cluster._part_name, number)
     caller = f"{cluster._part_name}.{op['node']}".lstrip(".")
     legs = legs_of(causes, owner, called, until)
-    return RequestPath(request, tuple(_part(cluster._whole, causes, owner, leg, caller) for leg in legs))
+    return RequestPath(request, tuple(_part(cluster._whole, owner, leg, caller) for leg in legs))
 
 
 def breakdown_of(cluster: Cluster, load: int, begin_ns: int, end_ns: int | None, now_ns: int, _: bool) -> Breakdown:
     """Divide the latency of a workload's requests in a window by node and kind, as it was at ``now_ns``."""
     ops = cluster._world.select_outcomes((begin_ns, end_ns))
     ranking, found = Ranking.of_load(ops, load, begin_ns, end_ns, now_ns), Breakdown(times={}, labels={}, unanswered={})
-    trace = _full_trace(cluster, int(ops["called_ns"][ranking.rows].min(initial=now_ns)), "breakdowns")
+    periods = Periods(cluster, int(ops["called_ns"][ranking.rows].min(initial=now_ns)), "breakdowns")
     names = cluster._view.names
     for group, rows, found["unanswered"][group] in ranking.groups():
         sums = defaultdict[str, Counter[str]](Counter)
         found.setdefault("sizes", {})[group] = len(rows)
         for period in _overlapping(rows, ops["called_ns"], ranking.ends_ns):
-            causes = _read(cluster, trace, int(ops["called_ns"][period[0]]), int(ranking.ends_ns[period].max()))
+            causes = periods.causes(int(ops["called_ns"][period[0]]), int(ranking.ends_ns[period].max()))
             for row in period.tolist():
                 owner = "", int(ops["number"][row])
                 for leg in legs_of(causes, owner, int(ops["called_ns"][row]), int(ranking.ends_ns[row])):
@@ -204,58 +189,39 @@ def _overlapping(rows: Integers, begins: Integers, ends: Integers) -> list[Integ
     return np.split(rows, gaps + 1) if len(rows) else []
 
 
-def _part(whole: Cluster, causes: Causes, owner: Owner, leg: Leg, caller: str) -> PathPart:
+def _part(whole: Cluster, owner: Owner, leg: Leg, caller: str) -> PathPart:
     detail, others = "", tuple[int, ...]()
     if leg.after is not None and (leg.is_wait or leg.kind in (NETWORK, QUEUE, PROCESSOR, TIMER)):
-        detail = _input_text(causes, leg)
+        detail = _input_text(leg.after)
     if leg.after is not None and leg.is_wait:
-        others = tuple(sorted(number for part, number in enders(leg) - {owner} if not part))
+        others = tuple(sorted(number for part, number in leg.after.enders - {owner} if not part))
         detail = f"until {detail}{_operations_text(whole, others)}"
-    elif leg.kind == UNANSWERED and leg.before is not None and causes.is_held(leg.before):
+    elif leg.kind == UNANSWERED and leg.before is not None and leg.before.is_held:
         detail = "after a write that the disk has not synced"
     elif leg.kind in (RETRY, UNANSWERED, "timeout") and leg.before is not None:
-        detail = _attempt_text(causes, owner, leg)
+        detail = _attempt_text(leg.before, owner, leg.end)
     start, end = units.seconds(leg.start), units.seconds(leg.end)
     return PathPart(start, end, leg.lane or caller, leg.kind, detail, others)
 
 
-def enders(leg: Leg) -> frozenset[Owner]:
-    """Return the operations whose work has ended a wait: those that its handler served before.
-
-    Others that it has resumed for the same reason have only waited too.
-    """
-    outer = leg.after and leg.after.cause
-    while leg.after and outer and outer.reason is not None and outer.reason == leg.after.reason:
-        outer = outer.cause
-    return outer.owners if outer else frozenset()
-
-
-def _input_text(causes: Causes, leg: Leg) -> str:
-    """Describe the input of the step at the end of a leg."""
-    assert leg.after is not None
-    step = leg.after.step
-    if (arrival := causes.inputs.get(step.number)) is None:
+def _input_text(scope: Scope) -> str:
+    """Describe the input of a scope's step."""
+    if scope.arrival is None:
         others = {"start": "the restart", "notice": "the notice of a crash", "release": "a sync", "kill": "the crash"}
-        return others.get(step.trigger) or (step.own_message or "a result").replace("_", " ")
-    label = arrival.label.replace("_", " ")
-    if step.trigger == "timer":
-        return f"timer {step.timer_text or label}"
-    return f"{label} from {causes.lanes[arrival.sender]}" if arrival.sender >= 0 else f"request {label}"
+        return others.get(scope.trigger) or (scope.input_text or "a result").replace("_", " ")
+    label, sender = scope.arrival
+    label = label.replace("_", " ")
+    if scope.trigger == "timer":
+        return f"timer {scope.input_text or label}"
+    return f"request {label}" if sender is None else f"{label} from {sender}"
 
 
-def _attempt_text(causes: Causes, owner: Owner, leg: Leg) -> str:
-    """Describe the messages that an operation has sent at the start of a leg, and those that were dropped during it."""
-    assert leg.before is not None
-    columns, first = causes.trace.columns, leg.before.step.rows[0] - causes.trace.dropped
-    during = slice(first, int(np.searchsorted(columns["time"], units.seconds(leg.end), "right")))
-    is_send, is_drop = (columns["kind"][during] == columns["kinds"].index(kind) for kind in ("send", "drop"))
-    ids, labels, peers = (columns[name][during] for name in ("id", "label", "peer"))
-    texts = []
-    for row in np.flatnonzero(is_send[: leg.before.step.rows[1]]).tolist():
-        if (scope := causes.of_event(int(ids[row]))) is not None and owner in scope.owners:
-            losses = [f" (dropped: {columns['labels'][label]})" for label in labels[is_drop & (ids == ids[row])]]
-            name = columns["labels"][labels[row]].replace("_", " ")
-            texts.append(f"{name} to {causes.lanes[peers[row]]}{''.join(losses[:1])}")
+def _attempt_text(scope: Scope, owner: Owner, until_ns: int) -> str:
+    """Describe the messages that an operation has sent in a scope's step, and those that were dropped up to a time."""
+    texts = [
+        f"{kind.replace('_', ' ')} to {receiver}" + ("" if loss is None else f" (dropped: {loss})")
+        for kind, receiver, loss in scope.attempt(owner, until_ns, MAX_NAMED + 1)
+    ]
     return f"after {_some(texts)}" if texts else ""
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import cache
 
+from ..._core import Causes
 from ...cluster.steps import records_of
-from ...cluster.workloads.causes import HOLDER, Causes, Owner, Scope
+from ...cluster.workloads.causes import HOLDER, Owner, causes_among
 from ._run import Run
 from ._scene import Arrow, Call, Scene, Step
 
@@ -26,28 +28,32 @@ def attribute(run: Run, scene: Scene) -> Causes:
     if records and any(step.kind == "crash" for step in scene.steps):  # a kill is no step of the scene
         every = records_of(run.steps(records[0].rows[0], sum(records[-1].rows)), with_kills=True)
         records = sorted([*records, *(it for it in every if it.trigger == "kill")], key=lambda record: record.number)
-    causes = Causes(run.trace, records, run.cluster)
+    causes = causes_among(run.trace, records, run.cluster)
     calls = defaultdict[Owner, list[Call]](list)  # a client's request to a part is an operation of both
     for call in (call for step in scene.steps for call in step.begins):
         call.owner = causes.owner(call.part, call.number)
         calls[call.owner].append(call)
-        if (begin := causes.begins.get(call.owner)) is not None:
-            call.is_recorded = begin.step.marks is not None
+        if (begin := causes.first_of(call.owner)) is not None:
+            call.is_recorded = begin.is_recorded
         else:  # without a response, it has not reached a handler
             call.is_recorded = call.end is None and _has_marks(run)
 
-    def calls_of(*scopes: Scope) -> frozenset[Call]:
-        return frozenset(call for scope in scopes for owner in scope.owners for call in calls.get(owner, ()))
+    @cache  # all steps of a batch have the same operations
+    def calls_of(*sets: frozenset[Owner]) -> frozenset[Call]:
+        return frozenset(call for owners in sets for owner in owners for call in calls.get(owner, ()))
 
     for step in scene.steps:
         step.scopes = [scope for record in step.records for scope in causes.of_step(record.number)]
         step.scopes = [scope for scope in step.scopes if scope.reason != HOLDER]
         arrival = step.origin.received  # its handler may run later, or never
-        step.owners = calls_of(*step.scopes).union(arrival.owners if arrival else (), step.begins, step.completes)
+        step.owners = calls_of(*(scope.owners for scope in step.scopes))
+        for more in arrival.owners if arrival else (), step.begins, step.completes:
+            if more is not step.owners and not step.owners.issuperset(more):
+                step.owners = step.owners.union(more)
         for arrow in step.sent:
             arrow.scope = causes.of_event((arrow.original or arrow).id)
             if arrow.scope is not None:
-                arrow.owners, arrow.is_specific = calls_of(arrow.scope), bool(arrow.scope.owners)
+                arrow.owners, arrow.is_specific = calls_of(arrow.scope.owners), bool(arrow.scope.owners)
     if unrecorded := {call for each in calls.values() for call in each if not call.is_recorded}:
         _add_proven(scene.steps, unrecorded)
     _find_late_replies(run, scene)
@@ -72,7 +78,7 @@ def _add_proven(steps: list[Step], calls: set[Call]) -> None:
         alone = {call for call in calls & inherited if open_calls <= {call}} | calls.intersection(step.origin.begins)
         step.owners |= alone & open_calls if step.kind in ("timer", "wait") else alone
         for arrow in step.sent:
-            if arrow.scope is None or arrow.scope.step.marks is None:
+            if arrow.scope is None or not arrow.scope.is_recorded:
                 arrow.owners = frozenset(() if arrow.label.background else alone & step.owners)
                 arrow.is_unattributed = len(open_calls) > 1 and not arrow.owners
         open_calls.difference_update(step.completes)

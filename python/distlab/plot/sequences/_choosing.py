@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterator
 from itertools import chain
 
+from ..._core import Causes, Scope
 from ...cluster.workloads.breakdown import ADVICE
-from ...cluster.workloads.causes import UNATTRIBUTED, Causes, Scope
+from ...cluster.workloads.causes import UNATTRIBUTED
 from ._reading import note_losses
 from ._run import Run
 from ._scene import DOWN, Arrow, Band, Call, Scene, Span, Step

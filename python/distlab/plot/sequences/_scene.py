@@ -7,9 +7,10 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ..._core import Scope
 from ...cluster.steps import Record
 from ...cluster.words import Label, Tone
-from ...cluster.workloads.causes import Owner, Scope
+from ...cluster.workloads.causes import Owner
 
 DOWN, PAUSED = "down", "paused"
 

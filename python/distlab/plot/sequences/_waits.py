@@ -5,10 +5,21 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 
+from ..._core import Causes, Scope
 from ...cluster.value_text import duration_text, value_text
-from ...cluster.workloads.causes import UNATTRIBUTED, Causes, Owner, Scope
-from ...cluster.workloads.path import enders
-from ...cluster.workloads.walks import DISK, LOCK, PROCESSOR, QUEUE, RETRY, TIMER, Leg, waits_of, with_outages
+from ...cluster.workloads.causes import (
+    DISK,
+    LOCK,
+    PROCESSOR,
+    QUEUE,
+    RETRY,
+    TIMER,
+    UNATTRIBUTED,
+    Leg,
+    Owner,
+    waits_of,
+    with_outages,
+)
 from ._run import Run
 from ._scene import PAUSED, Arrow, Call, Scene, Span, Step
 
@@ -124,8 +135,9 @@ class Waits:
         """Yield one bar for the queue, the service and the pause of an input, since no step lies between them."""
         start = ready = arrival.time
         if _is_recorded(step):
-            ready = self._causes.ready.get(step.records[0].number, step.time)
-            start = self._causes.service_starts.get(step.records[0].number, ready)
+            scope = step.scopes[0]
+            ready = step.time if scope.ready is None else scope.ready
+            start = ready if scope.service_start is None else scope.service_start
         parts = [(_TEXTS[QUEUE], start - arrival.time), (_TEXTS[PROCESSOR], ready - start)]
         if not (texts := [f"{text}, {duration_text(length)}" for text, length in parts if length]):
             yield from self._span(arrival, step, "held")
@@ -152,7 +164,7 @@ class Waits:
         if not call.is_recorded:
             return
         owner, steps = call.owner, [step for step in self._scene.steps if call in step.owners]
-        last = self._causes.ends.get(owner) or self._causes.latest.get(owner)
+        last = self._causes.last_of(owner)
         path = set(waits_of(self._causes, owner, [last] if last else []))
         effects = [arrow.scope for step in steps for arrow in step.sent if arrow in shown and arrow.scope]
         # Work that ends without a message, such as an abandoned attempt or a withdrawn request for a lock, counts too.
@@ -161,15 +173,14 @@ class Waits:
         for leg in waits_of(self._causes, owner, [*([last] if last else []), *effects]):
             yield from self._of_leg(leg, owner, is_on_path=leg in path)
         for scope in (scope for step in steps if step.trigger in shown for scope in step.scopes):
-            if scope.reason in (LOCK, QUEUE, PROCESSOR) and owner in scope.owners & scope.outermost.owners:
-                left = scope.since[owner]
-                lane = self._causes.lanes[left.step.node]
-                leg = Leg(left.step.time, scope.step.time, lane, scope.reason, left, scope, is_wait=True)
+            left = scope.since(owner)
+            if scope.reason in (LOCK, QUEUE, PROCESSOR) and left and owner in scope.outermost.owners:
+                leg = Leg(left.time, scope.time, left.lane, scope.reason, left, scope, is_wait=True)
                 yield from self._of_leg(leg, owner, is_on_path=False)
 
     def _ends(self, leg: Leg) -> tuple[Step, Step] | None:
         """Return the steps of a leg, if both are in the scene. Only an abort may end a wait from another node."""
-        begin, end = (self._steps.get(scope.step.number) if scope else None for scope in (leg.before, leg.after))
+        begin, end = (self._steps.get(scope.step) if scope else None for scope in (leg.before, leg.after))
         return (begin, end) if begin and end and (begin.lane == end.lane or leg.kind == LOCK) else None
 
     def _of_leg(self, leg: Leg, owner: Owner, *, is_on_path: bool) -> Iterator[Span]:
@@ -191,8 +202,9 @@ class Waits:
 
     def _ending(self, leg: Leg, owner: Owner) -> str:
         """Name the other operation that has ended a wait. In a queue, that is merely the one before."""
-        others = sorted(number for part, number in enders(leg) if not part)
-        if not leg.is_wait or leg.kind in _WITHOUT_HOLDER or owner in enders(leg) or not others:
+        if not leg.is_wait or leg.after is None or leg.kind in _WITHOUT_HOLDER or owner in leg.after.enders:
+            return ""
+        if not (others := [number for part, number in leg.after.enders if not part]):
             return ""
         own = self._run.operation(*owner) if leg.kind == LOCK else None
         verb = "held" if own is not None and own["outcome"] != "ok" else "released"  # an abort also ends the wait

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ...cluster.workloads.causes import Causes
+from ..._core import Causes
 from ._reading import MAX_EARLIER
 from ._run import Run
 from ._scene import Arrow, Call, Scene, Step

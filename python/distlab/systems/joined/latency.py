@@ -9,10 +9,9 @@ import numpy as np
 
 from ... import units
 from ...cluster.workloads.breakdown import ACTIVITIES, ADVICE, INSIDE, Breakdown, Times, is_unattributed
+from ...cluster.workloads.causes import causes_during, legs_of
 from ...cluster.workloads.operation import Op
-from ...cluster.workloads.path import causes_during
 from ...cluster.workloads.ranking import Ranking
-from ...cluster.workloads.walks import legs_of
 from ...errors import ParameterError, ParameterTypeError
 from .graph import calls_of, groups_of
 from .records import Integers, requests_of

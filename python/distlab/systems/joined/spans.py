@@ -10,13 +10,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
 from ...cluster.faults.fault_spans import fault_spans
 from ...cluster.workloads.breakdown import INSIDE, LOST, NETWORK, RETRIES, WAITING, WORK
-from ...cluster.workloads.causes import Causes, Owner
-from ...cluster.workloads.path import causes_during
+from ...cluster.workloads.causes import Owner, causes_during
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
 from ..load_balancer.client import reply_fields
@@ -25,6 +25,7 @@ from .records import ALWAYS, Window
 from .tries import CALLING, HELD_WORK, Change, Tries, Way
 
 if TYPE_CHECKING:
+    from ..._core import Causes
     from .cluster import System
 
 MAX_DEPTH = 100
@@ -40,6 +41,15 @@ class Segment(NamedTuple):
     end: int
     part: str
     use: str | Span
+
+
+class _LoggedCall(NamedTuple):
+    """A call with the operation under which the log has it, and its position among the calls of that one."""
+
+    parent: int
+    position: int
+    id: int
+    call: Call
 
 
 @dataclass(eq=False)
@@ -93,8 +103,6 @@ class Spans:
     def __init__(
         self, system: System, window: Window = ALWAYS, causes: Causes | None = None, now_ns: int | None = None
     ) -> None:
-        self.causes, self.has_orphans = causes, False
-        """The recorded steps, if they were given or needed; and whether a node's call has no logged operation."""
         self._system, self._now = system, system._world.now if now_ns is None else now_ns
         self.log = RequestLog(system, self._now)
         self._names: list[str] = system._world.names
@@ -108,31 +116,57 @@ class Spans:
             if fault.kind in ("crash", "wipe", "pause", "clock_freeze") and fault.begin <= self._now:
                 periods = self._faults["crash" if fault.kind == "wipe" else fault.kind, fault.fields["node"]]
                 periods.append((fault.begin, int(min(fault.end, self._now + 1))))
-        self._served = defaultdict[tuple[str, Owner], dict[int, Call]](dict)  # by the calling part and the operation
-        for name in system.parts:
-            if name not in self._pools and system._callees[name]:
-                self._find_served(name, window[0], window[1] or self._now + 1)
+        self._window = window[0], window[1] or self._now + 1
+        self._origins = cache(lambda part: self._parts[part]._view.origins())
+        self._logged: dict[tuple[str, int], dict[Owner, _LoggedCall]] = {}
+        callers = [name for name in system.parts if name not in self._pools and system._callees[name]]
+        self.has_orphans = any(self._calls_by(name, NO_OPERATION) for name in callers)
+        """Whether a node's call has no logged operation."""
+        self.causes = causes
+        """The recorded steps, if they were given or needed."""
+        if (
+            causes is None
+            and system._trace_level == "full"
+            and (self.has_orphans or any(map(self._has_calls, callers)))
+        ):
+            with suppress(ParameterError):
+                self.causes = causes_during(system, *self._window, "calls")
 
-    def _find_served(self, part: str, start: int, end: int) -> None:
-        """Find the operations that the calls of users' nodes serve, if there is a full trace.
+    def _has_calls(self, part: str) -> bool:
+        """Return whether an operation of a part has called another part in the window."""
+        numbers = self._parts[part]._world.select_outcomes(self._window)["number"]
+        first, count = 0, 1
+        while batch := numbers[first : first + count].tolist():  # the first operation nearly always tells
+            self.log.read(part, batch)
+            if any(self._calls_by(part, number) for number in batch):
+                return True
+            first, count = first + count, 8 * count
+        return False
+
+    def _calls_by(self, part: str, number: int) -> dict[Owner, _LoggedCall]:
+        """Return the calls in the window that the log has for an operation, by their callees' operations."""
+        if (part, number) not in self._logged:
+            calls, (start, end) = calls_in(self.log.of(part, number)), self._window
+            self._logged[part, number] = {
+                (self.log.parts[call.callee], -1 if call.op is None else call.op): _LoggedCall(
+                    number, position, id, call
+                )
+                for position, (id, call) in enumerate(calls.items())
+                if start <= call.made < end
+            }
+        return self._logged[part, number]
+
+    def _served(self, part: str, number: int) -> dict[int, Call]:
+        """Return the calls of users' nodes that serve an operation, by their ids, if there is a full trace.
 
         The log has only the operation of a handler's input, and none for a timer or a message.
         """
-        is_full = self._system._trace_level == "full"
-        ops = self._parts[part]._world.select_outcomes((start, end))["number"].tolist() if is_full else []
-        self.log.read(part, [*ops, NO_OPERATION])
-        for number in (*ops, NO_OPERATION):
-            for id, call in calls_in(self.log.of(part, number)).items():
-                if not start <= call.made < end:
-                    continue
-                self.has_orphans |= number == NO_OPERATION
-                if is_full and self.causes is None:
-                    with suppress(ParameterError):
-                        self.causes = causes_during(self._system, start, end, "calls")
-                    is_full = self.causes is not None
-                if self.causes is not None and call.op is not None:
-                    for owner in self.causes.callers.get((self.log.parts[call.callee], call.op), ()):
-                        self._served[part, owner][id] = call
+        found = []
+        for callee, op in self.causes.calls_for(self.causes.owner(part, number)) if self.causes is not None else ():
+            caller, parent = (int(self._origins(callee)[column][op]) for column in ("caller", "parent"))
+            if self._hosts[caller].partition(".")[0] == part:
+                found.append(self._calls_by(part, NO_OPERATION if parent < 0 else parent).get((callee, op)))
+        return {logged.id: logged.call for logged in sorted(filter(None, found))}
 
     def of(self, part: str, number: int, depth: int = 0) -> Span:
         """Return the span of a part's operation. Without a response it lasts until now."""
@@ -157,8 +191,7 @@ class Spans:
     def _add_calls(self, span: Span, op: dict[str, Any], end: int, depth: int) -> None:
         """Divide a request to a store or to users' nodes, which log only their calls and their pauses."""
         rows, host = self.log.of(span.part, op["id"]), self._system._host_of(f"{span.part}.{op['node']}")
-        served = self._served.get((span.part, self.causes.owner(span.part, op["id"])), {}) if self.causes else {}
-        calls = sorted((served | calls_in(rows)).values(), key=lambda call: call.made)
+        calls = sorted((self._served(span.part, op["id"]) | calls_in(rows)).values(), key=lambda call: call.made)
         children = self._children(calls, depth)
         span.children = list(children.values())
         if op["replied_ns"] is None:

@@ -3,11 +3,12 @@ use distlab_protocols::snapshot;
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::room::{self, CONTAINER_BYTES, Task};
 use distlab_py_convert::saved;
-use distlab_sim::{Mark, MarkKind, Marks, Payloads, Steps, Trace, TracedState, Trigger, Waiter};
+use distlab_sim::{Mark, MarkKind, Marks, Payloads, Steps, Trace, TracedState, Waiter};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
 
 use crate::actor::Msg;
+use crate::causes::trigger_name;
 use crate::{migrations, shown};
 
 const KIND: &str = "payloads";
@@ -75,15 +76,6 @@ pub fn steps<'py>(
         trace.steps().marks.starting_at(steps.peek().map_or(u64::MAX, |it| it.0)).peekable();
     for (number, step) in steps {
         room::charge(2 * CONTAINER_BYTES)?;
-        let trigger = match step.trigger {
-            Trigger::Start => "start",
-            Trigger::Message => "deliver",
-            Trigger::Timer => "timer",
-            Trigger::Call => "call",
-            Trigger::Notice => "notice",
-            Trigger::Kill => "kill",
-            _ => "release",
-        };
         let input = (step.input != Steps::UNKNOWN).then_some(step.input);
         let label = |index: u32| trace.labels().get(index as usize).map(|label| &**label);
         let (own_message, mut waits) = (step.own_message.and_then(label), Vec::new());
@@ -101,7 +93,7 @@ pub fn steps<'py>(
             number,
             step.time,
             step.node.0,
-            trigger,
+            trigger_name(step.trigger),
             input,
             own_message,
             rows,

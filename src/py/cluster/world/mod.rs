@@ -50,6 +50,7 @@ use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 pub use router::PyRouter;
 
 use super::actor::{Actor, ActorMonitor};
+use super::causes::{CauseReader, NodeFields};
 use super::explore;
 use super::owner::{Owned, Owner};
 use super::plans::{self, Planned, PyFaultRun};
@@ -887,6 +888,10 @@ impl PyWorld {
     fn steps<'py>(&self, py: Python<'py>, first_row: u64, last_row: u64) -> PyResult<Bound<'py, PyList>> {
         let world = &self.0.open()?.world;
         if world.has_steps() { steps(py, world.trace(), first_row, last_row) } else { Ok(PyList::empty(py)) }
+    }
+
+    fn cause_reader(slf: Py<Self>, nodes: Vec<NodeFields>) -> PyResult<CauseReader> {
+        CauseReader::of(Some(slf), nodes)
     }
 
     fn payloads(&self) -> PyResult<Option<PyPayloads>> {

@@ -9,8 +9,8 @@ from itertools import pairwise
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.causes import Causes
-from distlab.plot.sequences import _describing, _drawing, _reading
+from distlab.cluster.workloads.causes import causes_among
+from distlab.plot.sequences import _attribution, _describing, _drawing, _reading
 from distlab.plot.sequences._fitting import laid_out
 from distlab.plot.sequences._run import Run
 from distlab.plot.sequences._scene import Call
@@ -326,6 +326,13 @@ def test_diagrams_of_every_system_are_true(name):
     assert check_scenes(name, range(3), 3).keys() >= {"tick", "count"}
 
 
+def without_statements(trace, records, cluster):
+    """Return the causes as if no handler had said which operations it serves."""
+    marks = ([mark for mark in record.marks if mark[0] not in ("serves", "ends")] for record in records)
+    silent = [record._replace(marks=own) for record, own in zip(records, marks, strict=True)]
+    return causes_among(trace, silent, cluster)
+
+
 def without_losses(reader, row):
     reader._arrive(row._replace(kind="deliver"))
 
@@ -334,7 +341,7 @@ def without_losses(reader, row):
 @pytest.mark.parametrize(
     ("target", "name", "fault", "check"),
     [
-        (Causes, "_serving", lambda causes, outer, *_: outer, "foreign|own"),
+        (_attribution, "causes_among", without_statements, "foreign|own"),
         (_reading._Reader, "_drop", without_losses, "arrow"),
         (_describing, "_cut_off", lambda *_: [], "shading"),
     ],
