@@ -77,7 +77,7 @@ def against_run(benchmark):
 @pytest.mark.parametrize("run", [failover, outage, batch, tiers])
 def test_breakdown(against_run, run, requests):
     times = against_run(partial(run, requests), lambda _, load: load.summary(start=0).breakdown(inside=True))
-    assert times["median"] and times["tail"]
+    assert all(times.values())
 
 
 @pytest.mark.parametrize("requests", SIZES)

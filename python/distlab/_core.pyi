@@ -410,6 +410,9 @@ class Causes:
     def of_waits(self, number: int) -> list[Scope]:
         """Return the scope of each write and output of a step that has waited for the disk."""
 
+    def needs_earlier_steps(self, owner: _Owner, called_ns: int, until_ns: int) -> bool:
+        """Return whether earlier steps could change the path of an operation, or the details of its waits."""
+
     def path(self, owner: _Owner, called_ns: int, until_ns: int) -> list[_Leg]: ...
     def waits(self, owner: _Owner, scopes: list[Scope]) -> list[_Leg]: ...
     def with_outages(self, start: int, end: int, lane: str, kind: str, after: Scope | None) -> list[_Leg]: ...
@@ -423,6 +426,9 @@ class CauseReader:
 
     def oldest_row(self) -> tuple[int, int] | None:
         """Return the number and the time of the oldest row that the world's trace has kept."""
+
+    def count_rows(self, begin_ns: int, end_ns: int) -> int:
+        """Return the number of the rows at and between two times."""
 
     def of_period(self, begin_ns: int, end_ns: int, earlier_rows: int) -> Causes | None:
         """Read the world's steps in a period and in some earlier rows; None if the period lacks steps or marks."""

@@ -260,8 +260,6 @@ DIRECT_READERS = {
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
     "hosts/differences.py": "compares two traces only if both are complete",
     "cluster/run_view.py": "serves the player and stories, which record a run themselves and check for dropped rows",
-    "cluster/workloads/causes.py": "keeps the trace that its caller has checked",
-    "cluster/workloads/path.py": "refuses a trace that lacks rows since the request, by Trace._checked",
     "cluster/workloads/run_caveats.py": "looks for a reason to warn",
     "cli/demo.py": "passes the trace of its own run to plots",
     "assignments/handouts/": "programs of users, which have the public methods of Trace",

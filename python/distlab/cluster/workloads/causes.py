@@ -36,6 +36,9 @@ UNATTRIBUTED = "unattributed"
 HOLDER = "holder"
 """The reason of a scope that only names the operations for which an enclosed one has waited. It is on no path."""
 
+MAX_EARLIER_ROWS = 20_000
+"""The most rows that are read before a request, so that the operations which it waits for are known."""
+
 _COLUMN_TYPES = {"time": "f8", "kind": "u1", "node": "u4", "peer": "u4", "label": "u4", "id": "u8", "cause": "u8"}
 
 
@@ -77,10 +80,20 @@ class Periods:
             raise ParameterError("cluster", self._whole, "a simulated cluster with a full trace", problem)
         return causes
 
+    def around(self, part: str, number: int, called_ns: int, until_ns: int) -> Causes:
+        """Return the causes during an operation, and those of as many earlier rows as its path needs."""
+        earlier = 1 + self._reader.count_rows(called_ns, until_ns) * 2
+        while earlier < MAX_EARLIER_ROWS // 4:  # a later attempt would save little
+            causes = self.causes(called_ns, until_ns, earlier)
+            if not causes.needs_earlier_steps(causes.owner(part, number), called_ns, until_ns):
+                return causes
+            earlier *= 8
+        return self.causes(called_ns, until_ns, MAX_EARLIER_ROWS)
 
-def causes_during(cluster: Cluster, begin_ns: int, end_ns: int, what: str, earlier_rows: int = 0) -> Causes:
+
+def causes_during(cluster: Cluster, begin_ns: int, end_ns: int, what: str) -> Causes:
     """Read the steps of a cluster's system in one period: see :class:`Periods`."""
-    return Periods(cluster, begin_ns, what).causes(begin_ns, end_ns, earlier_rows)
+    return Periods(cluster, begin_ns, what).causes(begin_ns, end_ns)
 
 
 def causes_among(trace: Trace, records: Sequence[Record], cluster: Cluster | None) -> Causes:

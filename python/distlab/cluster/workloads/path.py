@@ -26,7 +26,6 @@ from .causes import (
     Leg,
     Owner,
     Periods,
-    causes_during,
     legs_of,
 )
 from .ranking import Integers, Ranking
@@ -36,9 +35,6 @@ if TYPE_CHECKING:
     from ..base import Cluster
 
 __all__ = ["PathPart", "RequestPath"]
-
-EARLIER_ROWS = 20_000
-"""The rows that are read before a request, so that the operations which it waits for are known."""
 
 MAX_NAMED = 3
 """The most operations or messages that a detail names."""
@@ -151,7 +147,7 @@ def path_of(cluster: Cluster, number: int, request: str) -> RequestPath:
     """Return the path of the operation with a number in a cluster, or in a part."""
     op = cluster._view.operation(number)
     called, until = op["called_ns"], cluster._view.now_ns if op["replied_ns"] is None else op["replied_ns"]
-    causes = causes_during(cluster, called, until, "paths", EARLIER_ROWS)
+    causes = Periods(cluster, called, "paths").around(cluster._part_name, number, called, until)
     owner = causes.owner(cluster._part_name, number)
     caller = f"{cluster._part_name}.{op['node']}".lstrip(".")
     legs = legs_of(causes, owner, called, until)

@@ -39,17 +39,15 @@ def attribute(run: Run, scene: Scene) -> Causes:
             call.is_recorded = call.end is None and _has_marks(run)
 
     @cache  # all steps of a batch have the same operations
-    def calls_of(*sets: frozenset[Owner]) -> frozenset[Call]:
-        return frozenset(call for owners in sets for owner in owners for call in calls.get(owner, ()))
+    def calls_of(owners: frozenset[Owner]) -> frozenset[Call]:
+        return frozenset(call for owner in owners for call in calls.get(owner, ()))
 
     for step in scene.steps:
         step.scopes = [scope for record in step.records for scope in causes.of_step(record.number)]
         step.scopes = [scope for scope in step.scopes if scope.reason != HOLDER]
         arrival = step.origin.received  # its handler may run later, or never
-        step.owners = calls_of(*(scope.owners for scope in step.scopes))
-        for more in arrival.owners if arrival else (), step.begins, step.completes:
-            if more is not step.owners and not step.owners.issuperset(more):
-                step.owners = step.owners.union(more)
+        served = [*(calls_of(scope.owners) for scope in step.scopes), *([arrival.owners] if arrival else [])]
+        step.owners = _union([*served, frozenset([*step.begins, *step.completes])])
         for arrow in step.sent:
             arrow.scope = causes.of_event((arrow.original or arrow).id)
             if arrow.scope is not None:
@@ -58,6 +56,13 @@ def attribute(run: Run, scene: Scene) -> Causes:
         _add_proven(scene.steps, unrecorded)
     _find_late_replies(run, scene)
     return causes
+
+
+def _union(sets: list[frozenset[Call]]) -> frozenset[Call]:
+    """Return the union of some sets. If the largest has all members, it is not copied: that of a batch is large."""
+    largest = max(sets, key=len)
+    others = [other for other in sets if other is not largest and not other <= largest]
+    return largest.union(*others) if others else largest
 
 
 def _has_marks(run: Run) -> bool:

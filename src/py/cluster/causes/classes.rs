@@ -148,6 +148,12 @@ impl PyCauses {
         shared.legs(&shared.causes.path(shared.owner_id(&owner), called_ns..until_ns)?)
     }
 
+    fn needs_earlier_steps(&self, owner: OwnerName, called_ns: Time, until_ns: Time) -> PyResult<bool> {
+        let (_task, shared) = (Task::begin(TASK, 0)?, &self.shared);
+        let path = shared.causes.path(shared.owner_id(&owner), called_ns..until_ns)?;
+        Ok(shared.causes.needs_earlier_steps(&path))
+    }
+
     fn waits(&self, owner: OwnerName, scopes: Vec<PyRef<'_, PyScope>>) -> PyResult<Vec<LegFields>> {
         let (_task, shared) = (Task::begin(TASK, 0)?, &self.shared);
         let Some(owner) = shared.owner_id(&owner) else { return Ok(Vec::new()) };

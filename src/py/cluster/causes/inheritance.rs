@@ -10,7 +10,7 @@ use super::lists::{List, Table, Text};
 use super::reader::Nodes;
 use super::{
     Arrival, Causes, Member, Message, NO_OWNERS, NO_PART, Owner, OwnerId, OwnerSet, Scope, ScopeId, SetId,
-    Step,
+    Step, UNKNOWN_OWNERS,
 };
 
 /// Smaller names of work are the numbers of operations.
@@ -69,6 +69,13 @@ struct OwnRows {
     replies: Vec<(u64, u64)>,
 }
 
+/// The members of a new [`OwnerSet`], in any order.
+#[derive(Default)]
+struct Members {
+    list: List<Member>,
+    is_partial: bool,
+}
+
 /// Builds [`Causes`] from steps in ascending order.
 pub struct Inheritance<'a> {
     py: Python<'a>,
@@ -95,6 +102,7 @@ impl<'a> Inheritance<'a> {
             causes.texts.add(name)?;
         }
         causes.sets.push(OwnerSet::default())?;
+        causes.sets.push(OwnerSet { is_partial: true, ..OwnerSet::default() })?;
         Ok(Self {
             py,
             source,
@@ -294,7 +302,9 @@ impl<'a> Inheritance<'a> {
     /// Adds the scope of a step's input.
     fn add_outermost(&mut self, step: u32, record: &Record<'_>, called: Option<u64>) -> PyResult<ScopeId> {
         let (scope, cause) = (self.causes.scopes.end(), self.take_cause(record));
-        let mut owners = cause.map_or(NO_OWNERS, |cause| self.causes.scopes[cause].owners);
+        let has_cause = matches!(record.trigger, Trigger::Message | Trigger::Timer | Trigger::Release);
+        let without_cause = if has_cause { UNKNOWN_OWNERS } else { NO_OWNERS };
+        let mut owners = cause.map_or(without_cause, |cause| self.causes.scopes[cause].owners);
         if record.trigger == Trigger::Timer {
             owners = self.unanswered(owners)?;
         }
@@ -313,9 +323,9 @@ impl<'a> Inheritance<'a> {
         };
         if let Some(owner) = begun {
             self.causes.owners[owner].begin.get_or_insert(scope);
-            let mut members = List::default();
+            let mut members = Members::default();
             self.add_members(&mut members, owners, scope)?;
-            members.push(Member { owner, since: scope })?;
+            members.list.push(Member { owner, since: scope })?;
             owners = self.new_set(members)?;
         }
         let owners = if record.marks.is_some() { owners } else { NO_OWNERS };
@@ -343,23 +353,25 @@ impl<'a> Inheritance<'a> {
     }
 
     /// Returns a set of some members. Of those for the same operation, the last one counts.
-    fn new_set(&mut self, members: List<Member>) -> PyResult<SetId> {
-        if members.is_empty() {
-            return Ok(NO_OWNERS);
+    fn new_set(&mut self, members: Members) -> PyResult<SetId> {
+        let Members { list, is_partial } = members;
+        if list.is_empty() {
+            return Ok(if is_partial { UNKNOWN_OWNERS } else { NO_OWNERS });
         }
-        let (mut members, causes) = (members.into_vec(), &mut self.causes);
+        let (mut members, causes) = (list.into_vec(), &mut self.causes);
         members.sort_by_key(|member| member.owner);
         let first = causes.members.end();
         for same in members.chunk_by(|one, other| one.owner == other.owner) {
             causes.members.push(same[same.len() - 1])?;
         }
-        causes.sets.push(OwnerSet { members: first..causes.members.end(), ..OwnerSet::default() })
+        causes.sets.push(OwnerSet { members: first..causes.members.end(), is_partial, ..OwnerSet::default() })
     }
 
     /// Adds the operations of a set to a list, as waiting since a scope.
-    fn add_members(&self, members: &mut List<Member>, set: SetId, since: ScopeId) -> PyResult<()> {
+    fn add_members(&self, members: &mut Members, set: SetId, since: ScopeId) -> PyResult<()> {
+        members.is_partial |= self.causes.sets[set].is_partial;
         for member in self.causes.members_of(set) {
-            members.push(Member { owner: member.owner, since })?;
+            members.list.push(Member { owner: member.owner, since })?;
         }
         Ok(())
     }
@@ -370,14 +382,15 @@ impl<'a> Inheritance<'a> {
         for member in all.iter().filter(|member| self.causes.owners[member.owner].end.is_none()) {
             open.push(*member)?;
         }
-        if open.len() == all.len() { Ok(set) } else { self.new_set(open) }
+        let is_partial = self.causes.sets[set].is_partial;
+        if open.len() == all.len() { Ok(set) } else { self.new_set(Members { list: open, is_partial }) }
     }
 
     /// Makes a scope the latest of its operations, in its lane and anywhere.
     fn record_visit(&mut self, scope: ScopeId) -> PyResult<()> {
         let causes = &mut self.causes;
         let Scope { owners, reason, step, .. } = causes.scopes[scope];
-        if owners == NO_OWNERS || reason == Some(HOLDER) {
+        if matches!(owners, NO_OWNERS | UNKNOWN_OWNERS) || reason == Some(HOLDER) {
             return Ok(());
         }
         let (set, lane) = (&mut causes.sets[owners], causes.steps[step].lane);
@@ -405,14 +418,15 @@ impl<'a> Inheritance<'a> {
     }
 
     /// Adds an operation and those that it serves to a list, each with its latest scope in a lane, or else anywhere.
-    fn add_as_left(&self, members: &mut List<Member>, owner: OwnerId, lane: NodeId) -> PyResult<()> {
+    fn add_as_left(&self, members: &mut Members, owner: OwnerId, lane: NodeId) -> PyResult<()> {
         let causes = &self.causes;
+        members.is_partial |= causes.may_have_earlier_steps(owner);
         let callers = causes.members_of(causes.owners[owner].callers).iter().map(|member| member.owner);
         for owner in std::iter::once(owner).chain(callers) {
             let left =
                 self.visit(owner, lane).or_else(|| causes.latest(owner)).or(causes.owners[owner].begin);
             if let Some(since) = left {
-                members.push(Member { owner, since })?;
+                members.list.push(Member { owner, since })?;
             }
         }
         Ok(())
@@ -507,14 +521,14 @@ impl<'a> Inheritance<'a> {
         self.parked.get((node, name)).or_else(in_part)
     }
 
-    fn enclosed(&mut self, outer: ScopeId, reason: Text, members: List<Member>) -> PyResult<ScopeId> {
+    fn enclosed(&mut self, outer: ScopeId, reason: Text, members: Members) -> PyResult<ScopeId> {
         let (step, owners) = (self.causes.scopes[outer].step, self.new_set(members)?);
         self.causes.scopes.push(Scope { step, owners, cause: Some(outer), reason: Some(reason) })
     }
 
     /// Adds the scope that serves some named work.
     fn serving(&mut self, outer: ScopeId, names: &[u64], reason: Text) -> PyResult<ScopeId> {
-        let (&Step { node, lane, .. }, mut members) = (self.causes.step_of(outer), List::default());
+        let (&Step { node, lane, .. }, mut members) = (self.causes.step_of(outer), Members::default());
         if reason == DISK_WORK && names.is_empty() {
             self.add_members(&mut members, self.causes.scopes[outer].owners, outer)?;
         }
@@ -524,6 +538,8 @@ impl<'a> Inheritance<'a> {
             } else if name < FIRST_NAME {
                 let owner = self.owner_at(node, name)?;
                 self.add_as_left(&mut members, owner, lane)?;
+            } else {
+                members.is_partial = true;
             }
         }
         let scope = self.enclosed(outer, reason, members)?;
@@ -536,13 +552,7 @@ impl<'a> Inheritance<'a> {
     }
 
     /// Adds the operations that have a name to a list, each with the scope at which its wait begins.
-    fn add_parked(
-        &self,
-        members: &mut List<Member>,
-        outer: ScopeId,
-        name: u64,
-        parked: ScopeId,
-    ) -> PyResult<()> {
+    fn add_parked(&self, members: &mut Members, outer: ScopeId, name: u64, parked: ScopeId) -> PyResult<()> {
         let (causes, step) = (&self.causes, self.causes.step_of(outer));
         let Scope { owners, step: parked_in, .. } = causes.scopes[parked];
         let mention = self.mentions.get((step.node, name));
@@ -553,15 +563,16 @@ impl<'a> Inheritance<'a> {
             // They have waited where their holders are, whatever else they have done here.
             return self.add_members(members, owners, parked);
         }
+        members.is_partial |= causes.sets[owners].is_partial;
         for &Member { owner, .. } in causes.members_of(owners) {
-            members.push(Member { owner, since: self.followed(owner, parked, step.lane) })?;
+            members.list.push(Member { owner, since: self.followed(owner, parked, step.lane) })?;
         }
         Ok(())
     }
 
     /// Returns the scope of the response to an operation.
     fn responding(&mut self, scope: ScopeId, owner: OwnerId) -> PyResult<ScopeId> {
-        let (step, mut members) = (self.causes.step_of(scope), List::default());
+        let (step, mut members) = (self.causes.step_of(scope), Members::default());
         if self.causes.serves(scope, owner) || !step.is_recorded {
             return Ok(scope);
         }
@@ -573,15 +584,17 @@ impl<'a> Inheritance<'a> {
     ///
     /// A response to a client node ends no operation: that of the client goes on.
     fn returning(&mut self, scope: ScopeId, owner: OwnerId) -> PyResult<ScopeId> {
-        let (end, mut members) = (self.responding(scope, owner)?, List::default());
+        let (end, mut members) = (self.responding(scope, owner)?, Members::default());
         let causes = &mut self.causes;
+        members.is_partial =
+            causes.may_have_earlier_steps(owner) || causes.sets[causes.scopes[end].owners].is_partial;
         if self.source.nodes.part_of(causes.step_of(scope).node) == NO_PART {
-            members.push(Member { owner, since: end })?;
+            members.list.push(Member { owner, since: end })?;
         } else {
             causes.owners[owner].end.get_or_insert(end);
             for &Member { owner: caller, .. } in causes.members_of(causes.owners[owner].callers) {
                 if causes.serves(end, caller) {
-                    members.push(Member { owner: caller, since: end })?;
+                    members.list.push(Member { owner: caller, since: end })?;
                 }
             }
         }

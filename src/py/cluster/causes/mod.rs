@@ -74,6 +74,9 @@ const NO_PART: Text = 0;
 /// The set without operations.
 const NO_OWNERS: SetId = 0;
 
+/// The set of an input whose cause is not among the steps. It has no members.
+const UNKNOWN_OWNERS: SetId = 1;
+
 /// A stretch of a step whose effects serve the same operations. Those of the outermost are its input's.
 #[derive(Clone, Copy)]
 struct Scope {
@@ -148,6 +151,8 @@ struct Member {
 #[derive(Default)]
 struct OwnerSet {
     members: Range<u32>,
+    /// Whether earlier steps could add operations to it.
+    is_partial: bool,
     /// The number of scopes that have served it.
     visits: u32,
     /// The latest of those, once it is shared.
@@ -230,6 +235,12 @@ impl Causes {
 
     fn serves(&self, scope: ScopeId, owner: OwnerId) -> bool {
         self.member(self.scopes[scope].owners, owner).is_some()
+    }
+
+    /// Returns whether an operation, or one that it serves, may have begun before the steps.
+    fn may_have_earlier_steps(&self, owner: OwnerId) -> bool {
+        let owner = &self.owners[owner];
+        owner.begin.is_none() || self.sets[owner.callers].is_partial
     }
 
     /// Returns the latest scope that has served an operation.

@@ -1,4 +1,5 @@
 //! The native `CauseReader` class, which takes steps from a world's trace, or from records in Python.
+use std::ops::Range;
 use std::sync::Arc;
 
 use distlab_py_convert::bridge::from_python;
@@ -166,6 +167,12 @@ impl CauseReader {
         self.with_world(|world| Ok(world.and_then(|world| oldest(world.trace()))))
     }
 
+    fn count_rows(&self, begin_ns: Time, end_ns: Time) -> PyResult<usize> {
+        self.with_world(|world| {
+            Ok(world.map_or(0, |world| rows_during(world.trace(), begin_ns, end_ns).len()))
+        })
+    }
+
     fn of_period(
         slf: &Bound<'_, Self>,
         begin_ns: Time,
@@ -224,6 +231,11 @@ fn count_early_rows(trace: &Trace, is_early: impl Fn(Time) -> bool) -> usize {
     low
 }
 
+/// Returns the indices of the kept rows at and between two times.
+fn rows_during(trace: &Trace, begin: Time, end: Time) -> Range<usize> {
+    count_early_rows(trace, |time| time < begin)..count_early_rows(trace, |time| time <= end)
+}
+
 /// Reads the steps of a period, and those of some earlier rows. Returns `None` if the period lacks steps or marks.
 fn read_period(
     py: Python<'_>,
@@ -233,8 +245,7 @@ fn read_period(
     earlier_rows: usize,
 ) -> PyResult<Option<Causes>> {
     let (trace, steps) = (world.trace(), world.trace().steps());
-    let (first, last) =
-        (count_early_rows(trace, |time| time < begin), count_early_rows(trace, |time| time <= end));
+    let Range { start: first, end: last } = rows_during(trace, begin, end);
     let skipped = first.saturating_sub(earlier_rows);
     let (first_row, end_row) = (trace.dropped() + skipped as u64, trace.dropped() + last as u64);
     let mut recorded = steps.between(first_row, end_row).take_while(|_| world.has_steps()).peekable();
@@ -287,7 +298,7 @@ fn read_period(
     inheritance.finish(end_row).map(Some)
 }
 
-fn numbers([first, count]: [u64; 2]) -> std::ops::Range<u64> {
+fn numbers([first, count]: [u64; 2]) -> Range<u64> {
     first..first.saturating_add(count)
 }
 

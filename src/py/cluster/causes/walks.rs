@@ -236,6 +236,21 @@ impl Causes {
             .map_or(NO_OWNERS, |outer| outer.owners)
     }
 
+    /// Returns whether earlier steps could change a path: its outages, or the input and the operations that end a wait.
+    pub(super) fn needs_earlier_steps(&self, path: &[Leg]) -> bool {
+        let has_unknown_end = |after: ScopeId| {
+            let step = self.step_of(after);
+            let is_from_outside =
+                matches!(step.trigger, Trigger::Message | Trigger::Call) && step.text == UNNAMED;
+            self.sets[self.enders(after)].is_partial || (is_from_outside && step.arrival.is_none())
+        };
+        let is_open = |leg: &Leg| {
+            matches!(leg.kind, DOWN | UNANSWERED | UNATTRIBUTED)
+                || (leg.is_wait && leg.after.is_some_and(has_unknown_end))
+        };
+        self.has_halts || path.iter().any(is_open)
+    }
+
     /// Iterates over the messages of an operation in a scope's step, each with the reason of its drop up to a time.
     pub(super) fn attempt(
         &self,

@@ -8,6 +8,7 @@ import pytest
 import distlab as dl
 from distlab.cluster.workloads.causes import Periods, causes_during
 from distlab.systems.joined.spans import Spans
+from support import catalogue
 from support.catalogue import IGNORE_WARNINGS
 from support.system import ctrl_c_after
 
@@ -108,7 +109,18 @@ def test_a_short_path_costs_the_same_after_a_long_run(monkeypatch):
         write.path()
         peaks.append(tracemalloc.get_traced_memory()[1])
         tracemalloc.stop()
-    assert max(work) < 1.5 * min(work) and peaks[1] < 2 * peaks[0] < 200_000
+    assert max(work) < 500 and peaks[1] < 2 * peaks[0] < 200_000
+
+
+@pytest.mark.parametrize("name", ["Raft", "Paxos", "Spanner", "LoadBalancer"])
+def test_a_path_equals_that_from_all_earlier_rows(name, monkeypatch):
+    cluster = catalogue.SYSTEMS[name](**OPTIONS).run_for("1s")
+    catalogue.start(name, cluster, rate=2_000, limit=150)
+    cluster.at("1.04s").pause(cluster.nodes[-1], duration="5ms").run(until="3s")
+    ops = [dl.Op(cluster, number) for number in range(0, cluster._view.operation_count(), 3)]
+    paths = [op.path() for op in ops]
+    monkeypatch.setattr(Periods, "around", lambda periods, *_: periods.causes(0, cluster._view.now_ns))
+    assert paths == [op.path() for op in ops]
 
 
 def test_the_breakdown_of_users_nodes_reads_the_log_of_its_own_requests():
