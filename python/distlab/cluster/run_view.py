@@ -19,7 +19,7 @@ from .timeline import CHANGES
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
-    from .._core import CauseReader, FaultRun, HistoryColumns, Operation, OutcomeColumns, Pending, TraceColumns, World
+    from .._core import FaultRun, HistoryColumns, Operation, OutcomeColumns, Pending, TraceColumns, World
 
 Timed = list[tuple[int, Any]]
 """Faults, or the steps of a schedule, each after its time in nanoseconds."""
@@ -59,7 +59,6 @@ class RunView:
     fault_log: Callable[[], Timed | None] = _native("fault_log")  # None if it was not recorded
     trace_from: Callable[[int], TraceColumns] = _native("trace")  # from a row on, among those that are still kept
     handler_calls: Callable[[int, int], list[Any]] = _native("steps")  # those that begin between two rows
-    cause_reader: Callable[[list[tuple[str, int, str]]], CauseReader] = _native("cause_reader")
 
     def __init__(self, world: World) -> None:
         self._world = world

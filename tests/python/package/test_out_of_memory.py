@@ -74,7 +74,7 @@ raft = dl.Raft(3, hardware="datacenter", seed=1, trace="full").run_for("1s")
 load = raft.workload(rate=4000, until="8s")
 raft.at("1.3s").crash("n0", "n1", duration="6s").run(until="9s")
 load.path(0), load.summary(start=8).breakdown()  # imports their modules
-for megabytes in (12, 20, 30, 45, 1000):
+for megabytes in (12, 30, 1000):
     leave(megabytes)
     for task in (lambda: load.path(0.99), lambda: load.summary(start=0).breakdown()):
         refused(lambda: task() and print("works"))

@@ -64,7 +64,7 @@ class Periods:
     def __init__(self, cluster: Cluster, since_ns: int, what: str) -> None:
         self._whole = whole = cluster._whole
         nodes = _nodes(whole._view.names, whole._host_of, is_joined=bool(whole._named_parts()))
-        self._reader = whole._view.cause_reader(nodes)
+        self._reader = whole._world.cause_reader(nodes)
         # The oldest row is enough for the check, and the others would cost as much as the run.
         dropped, oldest_ns = self._reader.oldest_row() or (0, 0)
         oldest = whole._with_lapses(Trace({"time": np.array([oldest_ns / units.SECOND])}, dropped, whole._trace_level))
@@ -101,7 +101,7 @@ def causes_among(trace: Trace, records: Sequence[Record], cluster: Cluster | Non
     timeline = timeline_of(trace)
     hosts = timeline.get("hosts", {})
     nodes = _nodes(trace.columns["names"], lambda name: hosts.get(name, name), is_joined="hosts" in timeline)
-    reader = CauseReader(nodes) if cluster is None else cluster._view.cause_reader(nodes)
+    reader = CauseReader(nodes) if cluster is None else cluster._world.cause_reader(nodes)
     rows = (records[0].rows[0] - 1, sum(records[-1].rows)) if records else (0, 0)  # from the first step's input on
     first, end = (max(row - trace.dropped, 0) for row in rows)
     columns = {name: np.ascontiguousarray(trace.columns[name][first:end], code) for name, code in _COLUMN_TYPES.items()}

@@ -74,7 +74,7 @@ def test_the_path_through_an_outage_does_not_convert_the_other_requests():
 def test_the_path_in_a_batch_costs_as_much_as_the_batch():
     work = []
     for log, load in map(batch_of, (200, 1_600)):
-        assert load.path(0.99).by_kind().keys() == {"batch", "disk"}
+        assert load.path(0.99).by_kind().keys() == {"batch", "disk", "network"}
         work.append(causes_during(log, 0, log._view.now_ns, "paths").work)
     assert work[1] < 9 * work[0]
 
@@ -94,7 +94,7 @@ def test_an_operation_of_a_large_batch_without_a_response_was_last_served_by_the
     log.run(until="2s")
     causes = causes_during(log, 0, log._view.now_ns, "paths")
     assert causes.last_of(("", forgotten.number)) == causes.last_of(("", last.number))
-    assert [part.kind for part in forgotten.path().parts] == ["timer", "disk", "unanswered"]
+    assert [part.kind for part in forgotten.path().parts] == ["batch", "disk", "unanswered"]
 
 
 def test_a_short_path_costs_the_same_after_a_long_run(monkeypatch):
@@ -132,7 +132,7 @@ def test_the_breakdown_of_users_nodes_reads_the_log_of_its_own_requests():
             cx.reply(op)
 
     site = dl.System({"web": dl.Cluster.of([Relay()]), "db": dl.LoadBalancer(2, work="1ms")}, **OPTIONS)
-    site.workload(4, limit=500)
+    site.workload(rate=500, limit=500)
     spans = Spans(site.run(until="5s"))
     assert len(spans.of("web", 400).children) == 1 and spans.causes is not None
     assert len(spans.log._rows) < 10
