@@ -127,7 +127,7 @@ impl Causes {
         (Some(left), vec![Leg { lane: Some(self.step_of(left).lane), is_wait: true, ..leg }])
     }
 
-    /// Returns the legs from the cause of a step's input to the step. A timer's has the kind `timer`, and ends in `after`.
+    /// Returns the legs from the cause of a step's input to `after`. A timer's leg has the kind `timer`.
     fn input(&self, outermost: ScopeId, timer: Text, after: ScopeId) -> Vec<Leg> {
         let Some(cause) = self.scopes[outermost].cause else { return Vec::new() };
         let step = self.step_of(outermost);
