@@ -25,7 +25,7 @@ pub(super) fn rank(version: &Version) -> (u128, u128) {
     (version.name().rank(), version.dot.rank())
 }
 
-fn client_of(version: &Version) -> NodeId {
+pub(super) fn client_of(version: &Version) -> NodeId {
     version.name().actor.node
 }
 

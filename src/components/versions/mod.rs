@@ -43,11 +43,12 @@ mod siblings;
 mod tests;
 mod trie;
 
-use std::sync::Arc;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
 
 pub use clock::{Clock, Entry};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, Reading, Value};
+use distlab_sim::{Fingerprint, Ghost, NodeId, Reading, Value};
 pub use dots::{Actor, Dot};
 pub use merge::union;
 pub use seen::{DotSet, Run};
@@ -66,8 +67,8 @@ pub enum Stamp {
     Time(Reading),
 }
 
-/// One written value of a key, with its causal metadata.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// One written value of a key, with its causal metadata. It does not change once it is in [`Siblings`].
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Version {
     /// The unique ID of the write, assigned by the node that accepted it.
     pub dot: Dot,
@@ -81,9 +82,51 @@ pub struct Version {
     /// retried.
     #[serde(default)]
     pub request: Option<Dot>,
+    #[serde(skip)]
+    summary: Ghost<OnceLock<Summary>>,
+}
+
+/// What the simulator needs of a version in each message that carries it. Every read of a key sends all its siblings
+/// three times, and the causal history of each can name every client.
+#[derive(Clone, Copy)]
+struct Summary {
+    hash: u64,
+    serialized_size: u64,
+}
+
+impl fmt::Debug for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Version")
+            .field("dot", &self.dot)
+            .field("value", &self.value)
+            .field("seen", &self.seen)
+            .field("stamp", &self.stamp)
+            .field("request", &self.request)
+            .finish()
+    }
 }
 
 impl Version {
+    /// Creates a version.
+    #[inline]
+    pub fn new(dot: Dot, value: Option<Value>, seen: DotSet, stamp: Stamp, request: Option<Dot>) -> Self {
+        Self { dot, value, seen, stamp, request, summary: Ghost::default() }
+    }
+
+    /// Returns this version with another request ID.
+    #[must_use]
+    pub fn with_request(self, request: Option<Dot>) -> Self {
+        Self::new(self.dot, self.value, self.seen, self.stamp, request)
+    }
+
+    #[inline]
+    fn summary(&self) -> &Summary {
+        self.summary.get_or_init(|| Summary {
+            hash: Fingerprint::of(self),
+            serialized_size: postcard::serialized_size(self).unwrap_or(0) as u64,
+        })
+    }
+
     /// Returns `true` if this version supersedes `other`.
     pub fn replaces(&self, other: &Self) -> bool {
         match (&self.stamp, &other.stamp) {
@@ -223,6 +266,6 @@ impl Rule {
             Self::Vector { limit } => Stamp::Clock(Arc::new(context.clock.after(dot, limit))),
             Self::Timestamp => Stamp::Time(now),
         };
-        Version { dot, value, seen: context.seen.clone(), stamp, request: None }
+        Version::new(dot, value, context.seen.clone(), stamp, None)
     }
 }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Fingerprint, Invalid, NodeId};
+use distlab_sim::{Fingerprint, Invalid, NodeId, make_mut};
 use serde::Serializer;
 use triomphe::Arc;
 
@@ -168,6 +168,22 @@ fn push(runs: &mut Vec<Run>, run: Run) {
     }
 }
 
+/// Returns the union of two sorted lists of runs.
+fn merge(mut one: &[Run], mut other: &[Run]) -> Vec<Run> {
+    let mut runs = Vec::with_capacity(one.len() + other.len());
+    while let ([first, ..], [second, ..]) = (one, other) {
+        if first.begin().rank() <= second.begin().rank() {
+            push(&mut runs, *first);
+            one = &one[1..];
+        } else {
+            push(&mut runs, *second);
+            other = &other[1..];
+        }
+    }
+    one.iter().chain(other).for_each(|run| push(&mut runs, *run));
+    runs
+}
+
 fn shared(runs: &[Run]) -> Option<Arc<[Run]>> {
     (!runs.is_empty()).then(|| runs.into())
 }
@@ -178,8 +194,13 @@ impl DotSet {
         all.sort(); // a merge sort, so concatenated sorted lists take linear time
         let mut runs = Vec::with_capacity(all.len());
         all.into_iter().for_each(|it| push(&mut runs, it));
+        Self::of_sorted(&runs)
+    }
+
+    /// Builds a set from sorted runs that do not touch.
+    fn of_sorted(runs: &[Run]) -> Self {
         let hash = runs.iter().map(Run::weight).fold(0, u64::wrapping_add);
-        Self { older: shared(&runs), tail: None, trie: None, hash }
+        Self { older: shared(runs), tail: None, trie: None, hash }
     }
 
     #[inline]
@@ -285,7 +306,9 @@ impl DotSet {
 
     fn copy_with(&self, request: Option<Dot>, dot: Dot) -> Self {
         if self.trie.is_some() {
-            return self.trie_union(&Self::of_dots(request.into_iter().chain([dot])));
+            let mut all = self.clone();
+            all.join_as_trie(&Self::of_dots(request.into_iter().chain([dot])));
+            return all;
         }
         let runs = self.runs();
         let (requests, others) = runs.split_at(runs.iter().take_while(|it| it.actor.is_client()).count());
@@ -312,24 +335,51 @@ impl DotSet {
 
     /// Adds all dots of `other`.
     pub fn join(&mut self, other: &Self) {
-        let is_large = |it: &Self| it.trie.is_some() || it.older().len() > MAX_RUNS;
-        if is_large(self) || is_large(other) {
-            *self = self.trie_union(other);
+        if self.is_large() || other.is_large() {
+            self.join_as_trie(other);
         } else if !self.has_all(other) {
-            *self = Self::of([self.runs(), other.runs()].concat());
+            *self = Self::of_sorted(&merge(&self.runs(), &other.runs()));
         }
     }
 
+    /// Returns the union of `sets` and `dots`. Unlike repeated joins, it hashes the runs of small sets only once.
+    pub(super) fn union<'a>(sets: impl Iterator<Item = &'a Self>, dots: impl Iterator<Item = Dot>) -> Self {
+        let (mut large, mut runs) = (None::<Self>, Vec::new());
+        for set in sets.filter(|set| !set.is_empty()) {
+            match &mut large {
+                _ if !set.is_large() => runs = merge(&runs, &set.runs()),
+                Some(all) => all.join_as_trie(set),
+                None => large = Some(set.clone()),
+            }
+        }
+        runs.extend(dots.map(Run::of));
+        let rest = Self::of(runs);
+        let Some(mut all) = large else { return rest };
+        all.join_as_trie(&rest);
+        all
+    }
+
+    fn is_empty(&self) -> bool {
+        self.older.is_none() && self.tail.is_none() && self.trie.is_none()
+    }
+
+    fn is_large(&self) -> bool {
+        self.trie.is_some() || self.older().len() > MAX_RUNS
+    }
+
     /// Returns the set of some dots, given in any order.
-    pub(super) fn of_dots(dots: impl Iterator<Item = Dot>) -> Self {
+    fn of_dots(dots: impl Iterator<Item = Dot>) -> Self {
         Self::of(dots.map(Run::of).collect())
     }
 
-    fn trie_union(&self, other: &Self) -> Self {
-        let trie = |it: &Self| it.trie.clone().unwrap_or_else(|| Arc::new(Trie::of(&it.runs())));
-        let mut hash = self.hash;
-        let all = trie(self).union(&trie(other), &mut |run| hash = hash.wrapping_add(run.weight()));
-        Self { older: None, tail: None, trie: Some(Arc::new(all)), hash }
+    fn to_trie(&self) -> Arc<Trie> {
+        self.trie.clone().unwrap_or_else(|| Arc::new(Trie::of(&self.runs())))
+    }
+
+    fn join_as_trie(&mut self, other: &Self) {
+        let (mut all, mut hash) = (self.trie.take().unwrap_or_else(|| self.to_trie()), self.hash);
+        make_mut(&mut all).join(&other.to_trie(), &mut |run| hash = hash.wrapping_add(run.weight()));
+        *self = Self { older: None, tail: None, trie: Some(all), hash };
     }
 }
 

@@ -1,17 +1,22 @@
 //! Siblings: the concurrent versions of a key.
 mod migrations;
 
-use std::collections::BTreeSet;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Value, make_mut};
+use distlab_sim::{SortedSet, Value, make_mut};
 use serde::{Deserializer, Serializer};
 use smallvec::SmallVec;
 
-use super::list::{List, rank};
+use super::list::{List, client_of, rank};
 use super::{Actor, Clock, Context, Dot, DotSet, Stamp, Version};
+
+/// A longer list of siblings is hashed from the cached hashes of its versions.
+const MAX_HASHED_IN_FULL: usize = 16;
+
+type Versions<'a> = SmallVec<[&'a Arc<Version>; 4]>;
 
 /// The versions of a key that no other version supersedes.
 ///
@@ -40,7 +45,17 @@ impl From<Arc<Version>> for Siblings {
     }
 }
 
-distlab_sim::impl_by_key!([Eq, Ord, Hash], Siblings, |siblings| siblings.versions());
+distlab_sim::impl_by_key!([Eq, Ord], Siblings, |siblings| siblings.versions());
+impl Hash for Siblings {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let versions = self.versions();
+        if versions.len() <= MAX_HASHED_IN_FULL {
+            return versions.hash(state);
+        }
+        let sum = versions.iter().map(|version| version.summary().hash).fold(0, u64::wrapping_add);
+        (versions.len(), sum).hash(state);
+    }
+}
 impl fmt::Debug for Siblings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.by_dot().fmt(f)
@@ -86,7 +101,7 @@ impl Siblings {
     /// Returns the versions sorted by dot, which is the order in which they are displayed.
     pub fn by_dot(&self) -> SmallVec<[&Arc<Version>; 4]> {
         let mut versions: SmallVec<_> = self.versions().iter().collect();
-        versions.sort_unstable_by_key(|it: &&Arc<Version>| it.dot.rank());
+        versions.sort_by_cached_key(|version: &&Arc<Version>| version.dot.rank());
         versions
     }
 
@@ -116,6 +131,18 @@ impl Siblings {
         distinct(self.by_dot().into_iter().filter_map(|it| it.value.as_ref())).collect()
     }
 
+    /// Iterates over the distinct values, with null for a tombstone.
+    pub fn values_with_tombstones(&self) -> impl Iterator<Item = Value> {
+        distinct(self.by_dot().into_iter().map(|version| version.value.as_ref().unwrap_or(&Value::Null)))
+    }
+
+    /// Returns the size of the serialized list in bytes, without visiting the causal histories again.
+    pub fn serialized_size(&self) -> u64 {
+        let versions = self.versions();
+        let length = postcard::serialized_size(&versions.len()).unwrap_or(0) as u64;
+        length + versions.iter().map(|version| version.summary().serialized_size).sum::<u64>()
+    }
+
     /// Returns the context of a client that has read all these versions.
     #[inline]
     pub fn context(&self) -> Context {
@@ -126,19 +153,16 @@ impl Siblings {
     }
 
     fn merged_context(&self) -> Context {
-        let versions = self.by_dot();
-        let mut sets = versions.iter().map(|it| &it.seen);
-        let mut seen = sets.next().cloned().unwrap_or_default();
-        sets.for_each(|it| seen.join(it));
-        seen.join(&DotSet::of_dots(versions.iter().flat_map(|it| it.request.into_iter().chain([it.dot]))));
+        let versions = self.versions();
+        let names = versions.iter().flat_map(|version| version.request.into_iter().chain([version.dot]));
+        let seen = DotSet::union(versions.iter().map(|version| &version.seen), names);
         let mut clocks = versions.iter().filter_map(|it| match &it.stamp {
             Stamp::Clock(clock) => Some(&**clock),
             _ => None,
         });
         let mut clock: Clock = clocks.next().cloned().unwrap_or_default();
         clocks.flat_map(Clock::entries).for_each(|it| clock.raise(*it));
-        let values = distinct(versions.iter().map(|it| it.value.as_ref().unwrap_or(&Value::Null))).collect();
-        Context { seen, clock, values }
+        Context { seen, clock, values: self.values_with_tombstones().collect() }
     }
 
     /// Iterates over the versions, each paired with `true` if `others` holds the same `Arc`. Takes linear
@@ -256,34 +280,58 @@ impl Siblings {
 
     /// Returns the result of merging `others` into these versions, or `None` if that changes nothing.
     pub fn merged(&self, others: &Self) -> Option<Self> {
-        if others.is_empty() || std::ptr::eq(self.versions(), others.versions()) {
+        if others.is_empty() || self.shares_all_with(others) {
             return None;
         }
         if self.is_empty() {
             return Some(others.clone());
         }
         // No version replaces one of its own siblings, so only the versions that one side lacks are compared.
-        type Versions<'a> = SmallVec<[&'a Arc<Version>; 4]>;
         let (mut kept, mut own) = (Versions::new(), Versions::new());
         self.shared_with(others).for_each(|(it, shared)| if shared { kept.push(it) } else { own.push(it) });
         let incoming: Versions<'_> = others.shared_with(self).filter(|it| !it.1).map(|it| it.0).collect();
-        let stays = |it: &Version, among: &Versions<'_>| !among.iter().any(|other| other.replaces(it));
-        let is_new = |it: &Version| !self.versions().iter().any(|own| own.is(it));
-        let new: Versions<'_> = incoming.iter().copied().filter(|it| is_new(it) && stays(it, &own)).collect();
-        kept.extend(own.iter().copied().filter(|it| stays(it, &incoming)));
+        let shared_count = kept.len();
+        let mut new = survivors(&incoming, &own);
+        new.retain(|version| !self.versions().iter().any(|own| own.is(version)));
+        kept.extend(survivors(&own, &incoming));
         if new.is_empty() && kept.len() == self.versions().len() {
             return None;
         }
-        if kept.is_empty() && new.len() == others.versions().len() {
+        if kept.len() == shared_count && new.len() == incoming.len() {
             return Some(others.clone());
         }
         Some(Self::of(kept.into_iter().chain(new).cloned().collect()))
     }
+
+    /// Returns `true` if both hold the same `Arc`s, as replicas that agree usually do.
+    fn shares_all_with(&self, others: &Self) -> bool {
+        let (own, others) = (self.versions(), others.versions());
+        std::ptr::eq(own, others)
+            || own.len() == others.len() && own.iter().zip(others).all(|(own, other)| Arc::ptr_eq(own, other))
+    }
+}
+
+/// Returns the `versions` that none of the `rivals` replaces. The rivals must be sorted by name.
+fn survivors<'a>(versions: &[&'a Arc<Version>], rivals: &[&Arc<Version>]) -> Versions<'a> {
+    let (blind, informed): (Versions<'_>, Versions<'_>) =
+        rivals.iter().copied().partition(|rival| rival.blind_writer().is_some());
+    let is_replaced = |version: &Version| {
+        // A blind writer replaces no request of another client.
+        let blind = match version.request.filter(|request| request.actor.is_client()) {
+            Some(request) => {
+                let rest = &blind[blind.partition_point(|rival| client_of(rival) < request.actor.node)..];
+                &rest[..rest.iter().take_while(|rival| client_of(rival) == request.actor.node).count()]
+            }
+            None => &blind[..],
+        };
+        blind.iter().chain(&informed).any(|rival| rival.replaces(version))
+    };
+    versions.iter().copied().filter(|version| !is_replaced(version)).collect()
 }
 
 /// Returns the first occurrence of each value, in order.
 pub fn distinct<'a>(values: impl Iterator<Item = &'a Value>) -> impl Iterator<Item = Value> {
-    let mut known = BTreeSet::new();
+    let mut known = SortedSet::new();
     values.filter(move |it| known.insert(*it)).cloned()
 }
 

@@ -66,6 +66,9 @@ proptest! {
         all.extend([request(9, count), dot(1, count)].map(|it| Run { actor: it.actor, first: count, last: count }));
         let plain = set_of(&all);
         prop_assert_eq!((&seen, Fingerprint::of(&seen)), (&plain, Fingerprint::of(&plain)));
+        let sets: Vec<DotSet> = parts.iter().map(set_of).collect();
+        let at_once = DotSet::union(sets.iter(), [request(9, count), dot(1, count)].into_iter());
+        prop_assert_eq!((&at_once, Fingerprint::of(&at_once)), (&plain, Fingerprint::of(&plain)));
         for Run { actor, first, last } in all {
             for count in [first - 1, first, last, last.saturating_add(1)] {
                 prop_assert_eq!(seen.has(Dot { actor, count }), plain.has(Dot { actor, count }));
@@ -145,7 +148,7 @@ proptest! {
             requested[writer] += 1;
             let name = if action == 3 && count > 1 { pick.get(&made).dot } else { dot(node, count) };
             let request = Some(request(9 + gap * writer as u32, requested[writer]));
-            let new = Arc::new(Version { request, ..Rule::Dotted.named(name, &contexts[writer], Some(i64::from(count).into()), 0) });
+            let new = Arc::new(Rule::Dotted.named(name, &contexts[writer], Some(i64::from(count).into()), 0).with_request(request));
             if action == 3 && all.versions().iter().any(|it| it.dot == name) {
                 prop_assert!(all.clone().replace_one(&new).is_none(), "two versions have the same dot");
             }
@@ -209,7 +212,7 @@ fn the_next_write_of_a_blind_writer_replaces_its_last() {
         let (client, own): (u32, &mut Option<Arc<Version>>) = (count % 3, &mut last[count as usize % 3]);
         let context = own.as_ref().map(|it| it.context()).unwrap_or_default();
         let named = Rule::Dotted.named(dot(0, count + 1), &context, Some(0.into()), 0);
-        let new = Arc::new(Version { request: Some(request(9 + client * client, count / 3 + 1)), ..named });
+        let new = Arc::new(named.with_request(Some(request(9 + client * client, count / 3 + 1))));
         assert_eq!(all.replace_one(&new), own.replace(new.clone()));
         all = all.with(new);
     }

@@ -152,11 +152,18 @@ impl Root {
         (self.height..height).fold(self.counts.clone(), raise)
     }
 
-    fn union(&self, other: &Self, added: &mut dyn FnMut(Run)) -> Self {
+    fn join(&mut self, other: &Self, added: &mut dyn FnMut(Run)) {
+        // Most actors are clients with a few writes, which the set already has.
+        if let (Counts::Bits(own), Counts::Bits(others)) = (&self.counts, &other.counts)
+            && self.height == other.height
+            && others & !own == NONE
+        {
+            return;
+        }
         let (actor, height) = (self.actor, self.height.max(other.height));
         let mut added = |first, last| added(Run { actor, first, last });
         let counts = self.raised(height).union(&other.raised(height), Span { first: 0, height }, &mut added);
-        Self { actor, height, counts }
+        *self = Self { actor, height, counts };
     }
 
     fn each_run(&self, visit: &mut dyn FnMut(Run)) {
@@ -215,21 +222,25 @@ impl Trie {
         self.0.iter().for_each(|it| it.each_run(visit));
     }
 
-    /// Returns the union, and visits the runs that only `other` has.
-    pub fn union(&self, other: &Self, added: &mut dyn FnMut(Run)) -> Self {
-        let mut all = Vec::with_capacity(self.0.len().max(other.0.len()));
-        let mut own = self.0.iter().peekable();
+    /// Adds the dots of `other`, and visits the runs that are new.
+    pub fn join(&mut self, other: &Self, added: &mut dyn FnMut(Run)) {
+        let (known, mut at) = (self.0.len(), 0);
         for root in &other.0 {
-            all.extend(std::iter::from_fn(|| own.next_if(|it| it.actor < root.actor)).cloned());
-            match own.next_if(|it| it.actor == root.actor) {
-                Some(same) => all.push(same.union(root, added)),
+            let is_before = |own: &Root| own.actor != root.actor && own.actor < root.actor;
+            at += self.0[at..known].iter().take_while(|own| is_before(own)).count();
+            match self.0[at..known].first_mut().filter(|own| own.actor == root.actor) {
+                Some(own) => {
+                    own.join(root, added);
+                    at += 1;
+                }
                 None => {
                     root.each_run(added);
-                    all.push(root.clone());
+                    self.0.push(root.clone());
                 }
             }
         }
-        all.extend(own.cloned());
-        Self(all)
+        if self.0.len() > known {
+            self.0.sort_by_key(|root| root.actor); // a merge sort, so two sorted parts take linear time
+        }
     }
 }

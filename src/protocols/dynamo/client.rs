@@ -359,16 +359,17 @@ impl Client {
                 known.siblings = all;
             }
         });
-        let (context, lane) = (context(siblings), ask.session.lane);
+        let lane = ask.session.lane;
         // A merge of a key without values writes nothing.
         if let Some(value) = then.filter(|it| it.is_some() || !siblings.values().is_empty()) {
-            let put = (Some(value.unwrap_or_else(|| union(&siblings.values()))), Some(Arc::new(context)));
+            let value = value.unwrap_or_else(|| union(&siblings.values()));
+            let put = (Some(value), Some(Arc::new(context(siblings))));
             self.start(cx, (op, lane), ask.place.clone(), Some(put), manner, None);
             return self.retries.on_end((op, lane)).for_each(|overdue| self.fail_over(cx, overdue));
         }
         let exists = !siblings.is_deleted() && !siblings.is_empty();
-        let values = if exists { context.values.to_vec() } else { Vec::new() };
-        let context = (!manner.brief).then(|| Arc::new(context));
+        let values = if exists { siblings.values_with_tombstones().collect() } else { Vec::new() };
+        let context = (!manner.brief).then(|| Arc::new(context(siblings)));
         let versions = self.for_history(siblings.versions());
         self.finish(cx, lane, op, Reply::Got { values, context, node: from, versions });
     }
@@ -379,7 +380,9 @@ impl Client {
         if self.config.versions == Rule::Dotted {
             return Ghost::default();
         }
-        let brief = |it: &Arc<Version>| Version { seen: DotSet::default(), ..Version::clone(it) };
+        let brief = |full: &Arc<Version>| {
+            Version::new(full.dot, full.value.clone(), DotSet::default(), full.stamp.clone(), full.request)
+        };
         Ghost(Some(Arc::new(versions.iter().map(brief).collect())))
     }
 

@@ -70,7 +70,7 @@ impl ClientRequest {
                 && what.is_seen(&it.seen)
         };
         made.filter(matches).unwrap_or_else(|| {
-            Arc::new(Version { dot, value: what.value().cloned(), seen: what.seen(), stamp, request })
+            Arc::new(Version::new(dot, what.value().cloned(), what.seen(), stamp, request))
         })
     }
 }
@@ -341,6 +341,34 @@ pub enum Msg {
     Gossip(gossip::Msg<Topic, Fact>),
 }
 
+/// The bytes that name the kind of a message: one for its variant, and two that select this protocol among all.
+const TAG_BYTES: u64 = 3;
+
+impl Msg {
+    /// Returns the serialized size of a message that carries siblings, from their cached sizes.
+    pub(super) fn size_with_siblings(&self) -> Option<u64> {
+        // The nested variant of an answer takes one more byte.
+        let (header, siblings) = match self {
+            Self::Told { lane, seq, answer: Answer::Got { siblings, fastest } } => {
+                (size(&(lane, seq, fastest)) + 1, siblings)
+            }
+            Self::Passed { request, answer: Answer::Got { siblings, fastest } } => {
+                (size(&(request, fastest)) + 1, siblings)
+            }
+            Self::Store { request, packet, copy, hints } => {
+                (size(&(request, &packet.place, copy, hints)), &packet.siblings)
+            }
+            Self::Holds { request, siblings } => (size(request), siblings),
+            _ => return None,
+        };
+        Some(TAG_BYTES + header + siblings.serialized_size())
+    }
+}
+
+fn size(value: &impl Serialize) -> u64 {
+    postcard::serialized_size(value).unwrap_or(0) as u64
+}
+
 /// A timer of a client or a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -513,6 +541,28 @@ pub enum Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cached_sizes_equal_the_serialized_ones() {
+        for count in [0, 1, 2, 200] {
+            let mut siblings = Siblings::default();
+            for node in 0..count {
+                let dot = Dot { actor: Actor::new(NodeId(node)), count: 300 };
+                let seen = DotSet::default().with(None, Dot { count: 7, ..dot });
+                siblings.add(Arc::new(Version::new(dot, Some(1_000.into()), seen, Stamp::Seen, None)));
+            }
+            let answer = Answer::Got { siblings: siblings.clone(), fastest: NodeId(200) };
+            let packet = Packet::to_store(RingKey::of("key".into()), siblings.clone());
+            for msg in [
+                Msg::Told { lane: 1, seq: 1 << 40, answer: answer.clone() },
+                Msg::Passed { request: 1 << 33, answer },
+                Msg::Store { request: 5, packet, copy: true, hints: Some([NodeId(3)].into()) },
+                Msg::Holds { request: 500, siblings },
+            ] {
+                assert_eq!(msg.size_with_siblings(), Some(size(&msg) + TAG_BYTES - 1), "{msg:?}");
+            }
+        }
+    }
 
     #[test]
     fn a_message_is_small() {

@@ -192,6 +192,9 @@ impl Protocol for Node {
             }
         }
     }
+    fn weight(msg: &Msg) -> Option<u64> {
+        msg.size_with_siblings()
+    }
     fn outcome(reply: &Reply) -> Outcome {
         match reply {
             Reply::Got { .. } | Reply::Put { .. } | Reply::Owners { .. } | Reply::Done => Outcome::Ok,

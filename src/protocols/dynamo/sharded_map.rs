@@ -24,13 +24,17 @@ const SHARDS: usize = 256;
 /// A copy-on-write map from keys to values. It is compared, hashed, printed and serialized as one map in ring
 /// order.
 #[derive(Clone)]
-pub struct ShardedMap<V>(SmallVec<[Shard<V>; 1]>);
+pub struct ShardedMap<V> {
+    shards: SmallVec<[Shard<V>; 1]>,
+    /// The number of keys, which a trace reads after every input.
+    len: usize,
+}
 
 type Shard<V> = Arc<Table<RingKey, V>>;
 
 impl<V> Default for ShardedMap<V> {
     fn default() -> Self {
-        Self(SmallVec::new())
+        Self { shards: SmallVec::new(), len: 0 }
     }
 }
 
@@ -38,18 +42,18 @@ impl<V> ShardedMap<V> {
     /// Returns the index of the shard for `hash`. The index is out of range if the map has no shards.
     #[inline]
     fn shard(&self, hash: u64) -> usize {
-        (hash >> 56) as usize & self.0.len().wrapping_sub(1)
+        (hash >> 56) as usize & self.shards.len().wrapping_sub(1)
     }
 
     /// Returns a reference to the value of a key.
     #[inline]
     pub fn get(&self, place: &RingKey) -> Option<&V> {
-        self.0.get(self.shard(place.hash))?.get(place)
+        self.shards.get(self.shard(place.hash))?.get(place)
     }
 
     /// Iterates in ring order over the entries whose positions are in `first..=last`.
     pub fn between(&self, first: u64, last: u64) -> impl Iterator<Item = (&RingKey, &V)> {
-        let shards = self.0.get(self.shard(first)..=self.shard(last)).unwrap_or_default();
+        let shards = self.shards.get(self.shard(first)..=self.shard(last)).unwrap_or_default();
         shards.iter().flat_map(move |it| it.select(move |it| (first..=last).contains(&it.hash)))
     }
 
@@ -59,12 +63,12 @@ impl<V> ShardedMap<V> {
 
     /// Returns the number of keys.
     pub fn len(&self) -> usize {
-        self.0.iter().map(|it| it.len()).sum()
+        self.len
     }
 
     /// Returns `true` if the map has no keys.
     pub fn is_empty(&self) -> bool {
-        self.0.iter().all(|it| it.is_empty())
+        self.len == 0
     }
 }
 
@@ -73,16 +77,19 @@ impl<V: Data> ShardedMap<V> {
     #[inline]
     pub fn get_mut(&mut self, place: &RingKey) -> Option<&mut V> {
         let at = self.shard(place.hash);
-        make_mut(self.0.get_mut(at)?).get_mut(place)
+        make_mut(self.shards.get_mut(at)?).get_mut(place)
     }
 
     /// Sets the value of a key, or removes the key if `value` is `None`. Returns the previous value.
     pub fn put(&mut self, place: RingKey, value: Option<V>) -> Option<V> {
         let at = self.shard(place.hash);
-        let entry = self.0.get_mut(at).and_then(|it| make_mut(it).entry(&place));
+        let entry = self.shards.get_mut(at).and_then(|it| make_mut(it).entry(&place));
         match (entry, value) {
             (Some(entry), Some(value)) => Some(std::mem::replace(&mut entry.into_mut().1, value)),
-            (Some(entry), None) => Some(entry.remove().0.1),
+            (Some(entry), None) => {
+                self.len -= 1;
+                Some(entry.remove().0.1)
+            }
             (None, Some(value)) => {
                 self.add(place, value);
                 None
@@ -94,11 +101,11 @@ impl<V: Data> ShardedMap<V> {
     /// Inserts a key that must not be present yet.
     #[inline(never)]
     pub fn add(&mut self, place: RingKey, value: V) -> &mut V {
-        match &mut self.0[..] {
-            [] => self.0.push(Arc::default()),
+        match &mut self.shards[..] {
+            [] => self.shards.push(Arc::default()),
             [only] if only.len() == MAX_UNSHARDED => {
                 let all = only.clone();
-                self.0 = SmallVec::from_elem(Arc::default(), SHARDS);
+                *self = Self { shards: SmallVec::from_elem(Arc::default(), SHARDS), len: 0 };
                 for (place, value) in all.iter() {
                     self.add(place.clone(), value.clone());
                 }
@@ -106,14 +113,15 @@ impl<V: Data> ShardedMap<V> {
             _ => {}
         }
         let at = self.shard(place.hash);
-        make_mut(&mut self.0[at]).add(place, value)
+        self.len += 1;
+        make_mut(&mut self.shards[at]).add(place, value)
     }
 }
 
 impl<V: PartialEq> PartialEq for ShardedMap<V> {
     fn eq(&self, other: &Self) -> bool {
         let differs = |place: &RingKey, value: &V| other.get(place) != Some(value);
-        self.len() == other.len() && !self.0.iter().any(|it| it.any(differs))
+        self.len() == other.len() && !self.shards.iter().any(|it| it.any(differs))
     }
 }
 impl<V: Eq> Eq for ShardedMap<V> {}

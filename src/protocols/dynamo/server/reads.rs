@@ -1,4 +1,6 @@
 //! Reads: the coordinator queries all owners, waits for R responses, and repairs stale replicas.
+use smallvec::SmallVec;
+
 use super::writes::PendingWrite;
 use super::*;
 use crate::dynamo::config::Repair;
@@ -10,9 +12,9 @@ pub struct PendingRead {
     /// The placement of the key.
     pub home: Placement,
     /// The nodes that have been queried.
-    pub asked: Vec<NodeId>,
+    pub asked: Nodes,
     /// The responses, in order of arrival.
-    pub answers: Vec<(NodeId, Siblings)>,
+    pub answers: SmallVec<[(NodeId, Siblings); 3]>,
     /// Whether the read has produced its result for the client.
     pub told: bool,
 }
@@ -46,7 +48,7 @@ impl Server {
     /// Coordinates a read.
     pub(super) fn read(&mut self, cx: &mut Cx<'_, Node>, asker: Requester, ask: Arc<ClientRequest>) {
         let home = Placement::of(self.view().reads(), &ask.place, ask.quorum.n);
-        let reading = PendingRead { home, asked: Vec::new(), answers: Vec::new(), told: false };
+        let reading = PendingRead { home, asked: Nodes::new(), answers: SmallVec::new(), told: false };
         self.count += 1;
         let request = Request { asker, ask, work: Work::Read(Box::new(reading)), waits: Nodes::new() };
         self.read_from_others(cx, self.count, request);
@@ -157,17 +159,17 @@ impl Server {
 
     /// Sends the merged versions to each owner whose response was stale.
     fn repair(&mut self, cx: &mut Cx<'_, Node>, ask: &ClientRequest, reading: &PendingRead) {
-        let packet = Packet::to_store(ask.place.clone(), reading.found());
-        let owners = reading.home.owners();
+        let (found, owners) = (reading.found(), reading.home.owners());
         for (node, siblings) in reading.answers.iter().filter(|it| owners.contains(&it.0)) {
-            if siblings.merged(&packet.siblings).is_none() {
+            if siblings.merged(&found).is_none() {
                 continue;
             }
             cx.remark("read repair", node.0.into());
+            let packet = Packet::to_store(ask.place.clone(), found.clone());
             if *node == cx.id {
                 self.store(cx, &packet);
             } else {
-                cx.send(*node, Msg::Store { request: 0, packet: packet.clone(), copy: true, hints: None });
+                cx.send(*node, Msg::Store { request: 0, packet, copy: true, hints: None });
             }
         }
     }

@@ -151,7 +151,7 @@ impl Server {
             return Arc::new(self.stamped(cx, held, ask, dot));
         }
         let value = ask.what.value().cloned();
-        Arc::new(Version { dot, value, seen, stamp: Stamp::Seen, request: ask.request() })
+        Arc::new(Version::new(dot, value, seen, Stamp::Seen, ask.request()))
     }
 
     /// Creates a version with a vector clock or a timestamp, or with the wrong context of
@@ -170,7 +170,7 @@ impl Server {
         } else {
             ask.what.context()
         };
-        Version { request: ask.request(), ..rule.named(dot, &context, ask.what.value().cloned(), now) }
+        rule.named(dot, &context, ask.what.value().cloned(), now).with_request(ask.request())
     }
 
     /// Registers a write request, and sends it to all involved nodes.
