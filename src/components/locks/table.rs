@@ -1,9 +1,10 @@
 //! The lock table of one server.
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::Ghost;
+use distlab_sim::{Ghost, SortedMap, SortedSet};
+
+use crate::store::key::{Key, position};
 
 /// For a queue of up to this many waiters, the wait-for graph has an edge for every (waiter, blocker) pair.
 /// Longer queues contribute only the edges that deadlock detection needs.
@@ -55,9 +56,9 @@ pub enum Prevention {
 #[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Copy + Deserialize<'de>"))]
 #[serde(from = "Saved<T>")]
 pub struct LockTable<T> {
-    locks: BTreeMap<Arc<str>, Lock<T>>,
+    locks: SortedMap<Key, Lock<T>>,
     /// The owners that can no longer be aborted. They wait for no lock in this table.
-    pinned: BTreeSet<T>,
+    pinned: SortedSet<T>,
     #[serde(skip)]
     index: Ghost<Index<T>>,
     /// The changes since the last call of [`track`](Self::track); `None` before the first.
@@ -68,7 +69,7 @@ pub struct LockTable<T> {
 impl<T> Default for LockTable<T> {
     fn default() -> Self {
         let (index, recent) = (Ghost::default(), Ghost::default());
-        Self { locks: BTreeMap::new(), pinned: BTreeSet::new(), index, recent }
+        Self { locks: SortedMap::new(), pinned: SortedSet::new(), index, recent }
     }
 }
 
@@ -76,14 +77,14 @@ impl<T> Default for LockTable<T> {
 #[derive(Clone, Debug)]
 struct Index<T> {
     /// The keys that each owner holds or waits for.
-    keys: BTreeMap<T, BTreeSet<Arc<str>>>,
+    keys: SortedMap<T, SortedSet<Arc<str>>>,
     /// The keys whose queue is not empty.
-    contended: BTreeSet<Arc<str>>,
+    contended: SortedSet<Arc<str>>,
 }
 
 impl<T> Default for Index<T> {
     fn default() -> Self {
-        Self { keys: BTreeMap::new(), contended: BTreeSet::new() }
+        Self { keys: SortedMap::new(), contended: SortedSet::new() }
     }
 }
 
@@ -91,14 +92,14 @@ impl<T> Default for Index<T> {
 #[derive(Deserialize)]
 #[serde(bound(deserialize = "T: Ord + Deserialize<'de>"))]
 struct Saved<T> {
-    locks: BTreeMap<Arc<str>, Lock<T>>,
-    pinned: BTreeSet<T>,
+    locks: SortedMap<Key, Lock<T>>,
+    pinned: SortedSet<T>,
 }
 
 impl<T: Ord + Copy> From<Saved<T>> for LockTable<T> {
     fn from(Saved { locks, pinned }: Saved<T>) -> Self {
         let mut index = Index::default();
-        for (key, lock) in &locks {
+        for (Key { text: key, .. }, lock) in &locks {
             for owner in lock.holders.keys().chain(lock.queue.iter().map(|(owner, _)| owner)) {
                 index.keys.entry(*owner).or_default().insert(key.clone());
             }
@@ -124,7 +125,7 @@ pub struct Recent<T> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Ord + Deserialize<'de>"))]
 struct Lock<T> {
-    holders: BTreeMap<T, Mode>,
+    holders: SortedMap<T, Mode>,
     queue: Vec<(T, Mode)>,
 }
 
@@ -141,6 +142,12 @@ pub struct Changes<T> {
 impl<T> Default for Changes<T> {
     fn default() -> Self {
         Self { granted: Vec::new(), killed: Vec::new() }
+    }
+}
+
+impl<T> Default for Lock<T> {
+    fn default() -> Self {
+        Self { holders: SortedMap::new(), queue: Vec::new() }
     }
 }
 
@@ -221,12 +228,18 @@ impl<T: Ord + Copy> Lock<T> {
 impl<T: Ord + Copy> LockTable<T> {
     /// Requests a lock on `key`, or an upgrade of a shared lock. Repeating a request has no effect.
     pub fn request(&mut self, owner: T, key: &Arc<str>, mode: Mode, prevention: Prevention) -> Changes<T> {
-        let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
-        let lock = self.locks.entry(key.clone()).or_insert_with(fresh);
+        let lock = self.locks.entry(key.clone().into()).or_default();
         let is_new = self.index.keys.entry(owner).or_default().insert(key.clone());
         let upgrades = lock.holders.get(&owner).is_some_and(|held| *held < mode);
         if !is_new && (!upgrades || lock.queue.iter().any(|(it, _)| *it == owner)) {
             return Changes::default();
+        }
+        if lock.queue.is_empty() && lock.blockers(owner, mode, 0).next().is_none() {
+            lock.holders.insert(owner, mode);
+            if let Some(recent) = &mut *self.recent {
+                recent.keys.push(key.clone());
+            }
+            return Changes { granted: vec![(owner, key.clone())], killed: Vec::new() };
         }
         let at = lock.queue_position(owner, prevention);
         lock.queue.insert(at, (owner, mode));
@@ -241,7 +254,7 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Releases one shared lock early, which strict two-phase locking does not allow.
     pub fn release_shared(&mut self, owner: T, key: &Arc<str>, prevention: Prevention) -> Changes<T> {
-        if let Some(lock) = self.locks.get_mut(key)
+        if let Some(lock) = lock_mut(&mut self.locks, key)
             && lock.holders.get(&owner) == Some(&Mode::Shared)
         {
             lock.holders.remove(&owner);
@@ -260,8 +273,7 @@ impl<T: Ord + Copy> LockTable<T> {
     /// Grants a lock without checking for conflicts. Used to restore the locks of prepared transactions after
     /// a crash.
     pub fn restore(&mut self, owner: T, key: &Arc<str>, mode: Mode) {
-        let fresh = || Lock { holders: BTreeMap::new(), queue: Vec::new() };
-        let held = self.locks.entry(key.clone()).or_insert_with(fresh).holders.entry(owner).or_insert(mode);
+        let held = self.locks.entry(key.clone().into()).or_default().holders.entry(owner).or_insert(mode);
         *held = mode.max(*held);
         self.index.keys.entry(owner).or_default().insert(key.clone());
         if let Some(recent) = &mut *self.recent {
@@ -273,7 +285,15 @@ impl<T: Ord + Copy> LockTable<T> {
     /// Starts a new record of changes. Call it before each step of a node, so that invariants need not check
     /// the whole table.
     pub fn track(&mut self) {
-        *self.recent = Some(Recent { keys: Vec::new(), released: Vec::new(), contended: false });
+        // The lists keep their memory, since most steps of a busy table add to them.
+        let recent = self.recent.get_or_insert_with(|| Recent {
+            keys: Vec::new(),
+            released: Vec::new(),
+            contended: false,
+        });
+        recent.keys.clear();
+        recent.released.clear();
+        recent.contended = false;
     }
 
     /// Returns the changes since the last call of [`track`](Self::track); `None` if there was no such call.
@@ -289,12 +309,12 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Returns the mode in which `owner` holds the lock on `key`, if it does.
     pub fn held(&self, owner: T, key: &str) -> Option<Mode> {
-        self.locks.get(key)?.holders.get(&owner).copied()
+        self.lock(key)?.holders.get(&owner).copied()
     }
 
     /// Returns the owner that holds the lock on `key` exclusively, if any.
     pub fn exclusive_holder(&self, key: &str) -> Option<T> {
-        let (owner, mode) = self.locks.get(key)?.holders.first_key_value()?;
+        let (owner, mode) = self.lock(key)?.holders.first_key_value()?;
         (*mode == Mode::Exclusive).then_some(*owner)
     }
 
@@ -309,8 +329,8 @@ impl<T: Ord + Copy> LockTable<T> {
     }
 
     /// Returns the holders of one lock.
-    pub fn holders_of(&self, key: &str) -> Option<&BTreeMap<T, Mode>> {
-        self.locks.get(key).map(|lock| &lock.holders)
+    pub fn holders_of(&self, key: &str) -> Option<&SortedMap<T, Mode>> {
+        self.lock(key).map(|lock| &lock.holders)
     }
 
     /// Returns `true` if no lock is held or requested.
@@ -319,8 +339,8 @@ impl<T: Ord + Copy> LockTable<T> {
     }
 
     /// Iterates over the locked keys and their holders.
-    pub fn holders(&self) -> impl Iterator<Item = (&Arc<str>, &BTreeMap<T, Mode>)> + '_ {
-        self.locks.iter().map(|(key, lock)| (key, &lock.holders))
+    pub fn holders(&self) -> impl Iterator<Item = (&Arc<str>, &SortedMap<T, Mode>)> + '_ {
+        self.locks.iter().map(|(key, lock)| (&key.text, &lock.holders))
     }
 
     /// Returns all (waiter, blocker) pairs, sorted and without duplicates.
@@ -347,7 +367,7 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Returns the [`edges`](Self::edges) of one lock.
     pub fn edges_of(&self, key: &str) -> impl Iterator<Item = (T, T)> + '_ {
-        self.locks.get(key).into_iter().flat_map(Lock::edges)
+        self.lock(key).into_iter().flat_map(Lock::edges)
     }
 
     /// Returns the owners that block an older owner. The list may have duplicates.
@@ -371,17 +391,21 @@ impl<T: Ord + Copy> LockTable<T> {
     }
 
     fn contended(&self) -> impl Iterator<Item = &Lock<T>> + '_ {
-        self.index.contended.iter().filter_map(|key| self.locks.get(key))
+        self.index.contended.iter().filter_map(|key| self.lock(key))
     }
 
-    fn remove(&mut self, owner: T) -> BTreeSet<Arc<str>> {
+    fn lock(&self, key: &str) -> Option<&Lock<T>> {
+        position(&self.locks, key).map(|position| self.locks.value_at(position))
+    }
+
+    fn remove(&mut self, owner: T) -> SortedSet<Arc<str>> {
         self.pinned.remove(&owner);
         if let Some(recent) = &mut *self.recent {
             recent.released.push(owner);
         }
         let touched = self.index.keys.remove(&owner).unwrap_or_default();
         for key in &touched {
-            let Some(lock) = self.locks.get_mut(key) else { continue };
+            let Some(lock) = lock_mut(&mut self.locks, key) else { continue };
             lock.queue.retain(|(it, _)| *it != owner);
             lock.holders.remove(&owner);
         }
@@ -389,10 +413,11 @@ impl<T: Ord + Copy> LockTable<T> {
     }
 
     /// Grants queued requests and aborts owners as `prevention` requires, until neither is possible.
-    fn settle(&mut self, mut touched: BTreeSet<Arc<str>>, prevention: Prevention) -> Changes<T> {
+    fn settle(&mut self, mut touched: SortedSet<Arc<str>>, prevention: Prevention) -> Changes<T> {
         let mut changes = Changes::default();
         while let Some(key) = touched.pop_first() {
-            let Some(lock) = self.locks.get_mut(&key) else { continue };
+            let Some(position) = position(&self.locks, &key) else { continue };
+            let lock = self.locks.value_at_mut(position);
             while let Some(&(owner, mode)) = lock.queue.first()
                 && lock.blockers(owner, mode, 0).next().is_none()
             {
@@ -410,7 +435,7 @@ impl<T: Ord + Copy> LockTable<T> {
                 recent.contended |= has_waiters || had_waiters;
             }
             if lock.holders.is_empty() && !has_waiters {
-                self.locks.remove(&key);
+                self.locks.remove_at(position);
             } else if let Some(owner) = has_waiters.then(|| self.find_victim(&key, prevention)).flatten() {
                 touched.extend(self.remove(owner));
                 touched.insert(key);
@@ -423,7 +448,7 @@ impl<T: Ord + Copy> LockTable<T> {
 
     /// Returns an owner that `prevention` must abort because of the lock on `key`, if any.
     fn find_victim(&self, key: &str, prevention: Prevention) -> Option<T> {
-        let lock = &self.locks[key];
+        let lock = self.lock(key)?;
         match prevention {
             Prevention::Nothing => None,
             Prevention::WoundWait => {
@@ -436,8 +461,14 @@ impl<T: Ord + Copy> LockTable<T> {
     }
 }
 
+fn lock_mut<'a, T>(locks: &'a mut SortedMap<Key, Lock<T>>, key: &str) -> Option<&'a mut Lock<T>> {
+    position(locks, key).map(|position| locks.value_at_mut(position))
+}
+
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use distlab_sim::{Purpose, Rng};
 
     use super::*;
@@ -451,7 +482,7 @@ mod tests {
 
     /// Asserts the invariants of a table.
     fn check(table: &LockTable<u32>, prevention: Prevention) {
-        for (name, lock) in &table.locks {
+        for (Key { text: name, .. }, lock) in &table.locks {
             let is_exclusive = lock.holders.values().any(|mode| *mode == Mode::Exclusive);
             assert!(!is_exclusive || lock.holders.len() == 1, "{name} is shared and exclusive: {table:?}");
             if let Some(&(owner, mode)) = lock.queue.first() {

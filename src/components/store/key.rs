@@ -1,16 +1,17 @@
 //! Keys of the key-value store, with an integer prefix that speeds up comparisons.
 //!
 //! With plain string comparisons, a replicated write to one of 100 keys takes 8 to 13 % longer.
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::SortedMap;
+use distlab_sim::sorted::Position;
 use serde::Serializer;
 
 /// A string with an order-preserving integer prefix. It is compared, hashed and serialized like the string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(from = "Arc<str>")]
-pub(super) struct Key {
+pub(crate) struct Key {
     head: u64,
     pub text: Arc<str>,
 }
@@ -37,26 +38,14 @@ fn head(text: &str) -> u64 {
         }
 }
 
-/// A borrowed key for lookups.
-#[derive(Clone, Copy)]
-pub(super) struct SearchKey<'a> {
-    head: u64,
-    text: &'a str,
-}
-
-impl<'a> SearchKey<'a> {
-    #[inline]
-    pub fn new(text: &'a str) -> Self {
-        Self { head: head(text), text }
+/// Returns the position of the key with this `text`.
+#[inline]
+pub(crate) fn position<V>(map: &SortedMap<Key, V>, text: &str) -> Option<Position> {
+    let head = head(text);
+    if text.len() <= PREFIX_LEN {
+        return map.position_by(|key| key.head.cmp(&head));
     }
-
-    /// Compares `key` with this search key.
-    #[inline]
-    pub fn compare(self, key: &Key) -> Ordering {
-        let rest =
-            || if self.text.len() <= PREFIX_LEN { Ordering::Equal } else { (*key.text).cmp(self.text) };
-        key.head.cmp(&self.head).then_with(rest)
-    }
+    map.position_by(|key| key.head.cmp(&head).then_with(|| (*key.text).cmp(text)))
 }
 
 impl From<Arc<str>> for Key {
@@ -92,7 +81,8 @@ mod tests {
         fn keys_order_like_their_strings(both in "[\0aé]{0,9}", one in "[\0aé]{0,3}", other in "[\0aé]{0,3}") {
             let [one, other] = [one, other].map(|it| Key::from(Arc::from(format!("{both}{it}"))));
             prop_assert_eq!(one.cmp(&other), one.text.cmp(&other.text));
-            prop_assert_eq!(SearchKey::new(&other.text).compare(&one), one.text.cmp(&other.text));
+            let map = SortedMap::from([(one.clone(), ())]);
+            prop_assert_eq!(position(&map, &other.text).is_some(), one.text == other.text);
         }
     }
 }

@@ -5,7 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::sorted::Position;
 use distlab_sim::{SortedMap, Value, make_mut};
 
-use super::key::{Key, SearchKey};
+use super::key::{self, Key};
 use super::{Answer, Op, Refusal};
 
 /// A sorted map from keys to values. Clones are copy-on-write.
@@ -19,8 +19,7 @@ impl Kv {
     }
 
     fn position(&self, key: &str) -> Option<Position> {
-        let search = SearchKey::new(key);
-        self.0.position_by(|it| search.compare(it))
+        key::position(&self.0, key)
     }
 
     /// Returns the keys and their values in ascending order, from `first` on if it is given.

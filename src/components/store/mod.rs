@@ -13,7 +13,7 @@
 mod counter;
 pub mod custom;
 pub mod files;
-mod key;
+pub(crate) mod key;
 mod kv;
 mod list;
 mod lock;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Ghost, Reading, SortedMap, SortedSet, Value};
 
-use super::key::{Key, SearchKey};
+use super::key::{Key, position};
 use super::{Answer, Op, Refusal};
 use crate::commitment::Txn;
 
@@ -313,10 +313,12 @@ impl Tablet {
 
     /// Records the outcome of a transaction and applies its writes, unless it already has an outcome.
     fn end(&mut self, txn: Txn, end: End, writes: &Arc<Writes>) {
-        if self.outcomes.contains_key(&txn) {
+        let outcomes = Arc::make_mut(&mut self.outcomes);
+        let earlier = outcomes.len();
+        outcomes.entry(txn).or_insert(end);
+        if outcomes.len() == earlier {
             return;
         }
-        Arc::make_mut(&mut self.outcomes).insert(txn, end);
         let prepared = self.prepared.remove(&txn);
         if let Some(it) = &prepared {
             self.in_order.remove(&(it.stamp, txn));
@@ -343,8 +345,7 @@ impl Tablet {
         let versions = Arc::make_mut(&mut self.versions);
         for (key, value) in writes.iter() {
             let new = Version { stamp, value: value.clone() };
-            let wanted = SearchKey::new(key);
-            match versions.position_by(|key| wanted.compare(key)) {
+            match position(versions, key) {
                 Some(position) => {
                     let known = versions.value_at_mut(position);
                     known.insert(count_until(known, stamp), new);
@@ -379,10 +380,7 @@ impl Tablet {
 
     /// Returns the stored versions of `key`, oldest first.
     pub fn versions(&self, key: &str) -> &[Version] {
-        let wanted = SearchKey::new(key);
-        self.versions
-            .position_by(|key| wanted.compare(key))
-            .map_or(&[], |position| self.versions.value_at(position))
+        position(&self.versions, key).map_or(&[], |position| self.versions.value_at(position))
     }
 
     /// Returns the safe time: no further write can commit at or before it.

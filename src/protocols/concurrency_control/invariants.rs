@@ -7,7 +7,7 @@
 //! | NoDeadlock | Rosenkrantz, Stearns and Lewis (1978): wound-wait and wait-die are free of deadlocks |
 //! | VersionsBehind | lecture notes, Definition 6.4: servers commit only after the coordinator's OK |
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use distlab_components::locks::{Mode, Recent, WaitGraph};
@@ -161,7 +161,7 @@ fn check_changed_locks(
     }
 }
 
-fn check_compatible(id: NodeId, key: &str, holders: &BTreeMap<TxnId, Mode>, report: &mut Vec<Broken>) {
+fn check_compatible(id: NodeId, key: &str, holders: &SortedMap<TxnId, Mode>, report: &mut Vec<Broken>) {
     if holders.len() > 1 && holders.values().any(|mode| *mode == Mode::Exclusive) {
         let names: Vec<_> =
             holders.iter().map(|(txn, mode)| format!("{} ({mode:?})", format_txn(*txn))).collect();

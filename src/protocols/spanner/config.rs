@@ -87,12 +87,11 @@ impl Config {
 
     /// Returns the group to which `key` initially belongs, if any.
     pub fn group_of(&self, key: &str) -> Option<u32> {
-        if let Some((_, group)) =
-            self.ranges.range::<str, _>((Bound::Unbounded, Bound::Included(key))).next_back()
-        {
-            return Some(*group);
+        if !self.ranges.is_empty() {
+            let mut earlier = self.ranges.range::<str, _>((Bound::Unbounded, Bound::Included(key)));
+            return earlier.next_back().map(|(_, group)| *group);
         }
-        if !self.ranges.is_empty() || self.groups.is_empty() {
+        if self.groups.is_empty() {
             return None;
         }
         // FNV-1a, which gives the same result on every platform.

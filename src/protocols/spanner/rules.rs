@@ -2,7 +2,6 @@
 //!
 //! Servers use these functions. A [`RuleInput`] evaluates them, and the rules for safe time and locks, on
 //! hypothetical input.
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_components::commitment::Txn;
@@ -10,6 +9,7 @@ use distlab_components::locks::{LockTable, Mode, Prevention};
 use distlab_components::store::Tablet;
 use distlab_components::store::tablet::{End, Record, Stamp};
 use distlab_data::{Deserialize, Serialize};
+use distlab_sim::SortedMap;
 
 /// Returns a commit timestamp that is at least `latest`, at least every prepare timestamp, and greater than
 /// `last`.
@@ -170,7 +170,7 @@ fn locks(steps: &[LockStep]) -> RuleOutput {
         };
         wounded.extend(changes.killed);
     }
-    let each = |(key, holders): (&Arc<str>, &BTreeMap<i64, Mode>)| {
+    let each = |(key, holders): (&Arc<str>, &SortedMap<i64, Mode>)| {
         holders.iter().map(|(owner, mode)| (*owner, key.clone(), *mode)).collect::<Vec<_>>()
     };
     let held = table.holders().flat_map(each).collect();

@@ -360,7 +360,7 @@ impl Group {
             keys: it.reads.iter().chain(it.writes.iter().map(|(key, _)| key)).cloned().collect(),
         };
         let table = self.office.as_ref().map(|it| &it.table);
-        let each = |(key, holders): (&Arc<str>, &BTreeMap<Owner, Mode>)| {
+        let each = |(key, holders): (&Arc<str>, &SortedMap<Owner, Mode>)| {
             holders.iter().map(|(owner, mode)| (owner.txn, key.clone(), *mode)).collect::<Vec<_>>()
         };
         ReplicaState {
