@@ -64,6 +64,7 @@ mod shape;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod works;
 
 use std::sync::{Arc, OnceLock};
 

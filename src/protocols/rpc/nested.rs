@@ -204,7 +204,7 @@ impl Node {
         let all = self.asked(cx).range(Key { client, ..Key::default() }..).map(|(key, _)| *key);
         let over = all
             .take_while(|key| key.client == client)
-            .filter(|key| known.has_ended(key.session, key.number) && self.desk.find(*key).is_none());
+            .filter(|key| known.has_ended(key.session, key.number) && self.desk.works.find(*key).is_none());
         for key in over.collect::<Vec<_>>() {
             if self.desk.asked.remove(&key).is_none() {
                 cx.write(Write::Asks(Box::new((key, cx.disk().next, None))));

@@ -25,6 +25,7 @@ use super::disk::{Changed, Key, Run, UnfinishedMethod, Write};
 use super::message::{Head, Kind, Packet, Timer};
 use super::reply_cache::{ClientRecord, Lookup, Reply, ReplyCache};
 use super::service::{MethodResult, NestedCall, NestedResult, Service};
+use super::works::Works;
 use super::{METHOD, Node, codec};
 use crate::tcp::Socket;
 
@@ -33,7 +34,7 @@ use crate::tcp::Socket;
 #[serde(default, deny_unknown_fields)]
 pub struct ServerState {
     /// The running methods, by id. `count` is the next id.
-    pub(super) works: SortedMap<u64, Work>,
+    pub(super) works: Works,
     pub(super) count: u64,
     /// The reply cache, under semantics that do not persist it.
     replies: ReplyCache,
@@ -77,12 +78,8 @@ impl ServerState {
         self.works.len()
     }
 
-    pub(super) fn find(&self, key: Key) -> Option<u64> {
-        self.works.iter().find(|(_, work)| work.key == key).map(|(id, _)| *id)
-    }
-
     fn remove(&mut self, key: Key) -> Option<(u64, Work)> {
-        self.find(key).and_then(|id| Some((id, self.works.remove(&id)?)))
+        self.works.find(key).and_then(|id| Some((id, self.works.remove(&id)?)))
     }
 }
 
@@ -136,7 +133,7 @@ impl Node {
                 Lookup::Answered(reply) => return self.send_reply(cx, from, via, reply),
                 Lookup::Never => {}
             }
-            if let Some(id) = self.desk.find(key) {
+            if let Some(id) = self.desk.works.find(key) {
                 if let Some(work) = self.desk.works.get_mut(&id) {
                     work.via = via; // the first connection may have broken
                 }
@@ -315,7 +312,7 @@ impl Node {
         let earlier_incarnation = head.life != cx.disk().life;
         earlier_incarnation
             || known.is_some_and(|it| it.lookup(head) != Lookup::Never)
-            || self.desk.find(work.key).is_some()
+            || self.desk.works.find(work.key).is_some()
     }
 
     /// Returns `true` if a duplicate request of a call could arrive and be executed.

@@ -519,8 +519,8 @@ class Rpc(Cluster):
             method, args = self._usual[0], tuple(self._usual[1:])
         command = (units.text(method, "method", "'Service.method'"), *(json.dumps(plain(it, "args")) for it in args))
         names = self.clients if clients is None else client_names(clients, KEY_ENTRIES * len(self.servers))
-        for name in new_clients(names, self.servers, self._world):
-            self.client(name)
+        if new := new_clients(names, self.servers, self._world):
+            self._join(dict.fromkeys(new, self._client_node()))
         self._usual = [method, *args]
         return self.load(workload_of(self, names, options, mix={"command": 1.0}, commands=[command]))
 

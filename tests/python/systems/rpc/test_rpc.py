@@ -237,3 +237,11 @@ def test_the_retransmission_options_change_a_run_with_an_outage():
 def test_invalid_program_is_named_in_the_error(program, named):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=named):
         dl.Tcp(a=program, b=[("listen",)])
+
+
+def test_a_workload_adds_all_its_clients_at_once(monkeypatch):
+    """Each addition visits all nodes, so one for each client would take quadratic time."""
+    rpc, additions, join = dl.Rpc("counter"), [], dl.Rpc._join
+    monkeypatch.setattr(dl.Rpc, "_join", lambda self, nodes: additions.append(len(nodes)) or join(self, nodes))
+    rpc.workload(clients=50)
+    assert additions == [49]
