@@ -103,5 +103,5 @@ impl Links {
 
 /// Iterates over the unacknowledged packets to `peer`.
 fn backlog(disk: &Disk, peer: NodeId) -> impl Iterator<Item = (&Key, &Msg)> {
-    disk.outbox.range((peer, 0)..=(peer, u64::MAX))
+    disk.outbox.range((peer, 0)..).take_while(move |(key, _)| key.0 == peer)
 }

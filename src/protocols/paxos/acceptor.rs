@@ -32,8 +32,10 @@ impl Server {
         if !self.promise_or_reject(cx, from, ballot) && !self.config.breaks(Mutant::AcceptBelowPromise) {
             return;
         }
+        let accepted = &cx.disk().accepted;
+        let is_next = accepted.last_key_value().is_none_or(|(last, _)| *last < slot); // saves the search
         // A compacted slot is already chosen, and the snapshot represents it in every later phase 1.
-        if slot > cx.disk().compacted() && cx.disk().accepted.get(&slot) != Some(&proposal) {
+        if slot > cx.disk().compacted() && (is_next || accepted.get(&slot) != Some(&proposal)) {
             cx.write(Write::Accepted(slot, Some(proposal)));
         }
         self.acknowledge(cx, from, Msg::Accepted { ballot, slot });

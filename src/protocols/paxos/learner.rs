@@ -36,7 +36,10 @@ impl Server {
     pub(super) fn apply_chosen(&mut self, cx: &mut Cx<'_, Node>) {
         // A retry at another leader can put a command into a second slot. Sessions detect the duplicate.
         let memory = if self.config.breaks(Mutant::NoDedup) { Memory::Off } else { Memory::All };
-        while let Some((&slot, command)) = self.chosen.range(self.next_to_apply()..Slot::MAX).next() {
+        while self.chosen.last_key_value().is_some_and(|(last, _)| *last > self.applied)
+            && let Some((&slot, command)) = self.chosen.range(self.next_to_apply()..).next()
+            && slot < Slot::MAX
+        {
             if slot != self.next_to_apply() && !self.config.breaks(Mutant::ApplyOutOfOrder) {
                 break;
             }

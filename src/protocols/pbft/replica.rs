@@ -442,7 +442,7 @@ impl Replica {
         }
         let (view, quorum) = (self.view.number, self.config.quorum as usize);
         let Some(slot) = cx.disk().slots.get(&number).filter(|it| it.view == view) else { return };
-        let (mut slot, digest) = (slot.clone(), digest(&slot.proposal));
+        let (digest, is_committed) = (digest(&slot.proposal), slot.committed.is_some());
         let votes = self.votes.entry(number).or_default();
         if slot.prepared.as_ref().is_none_or(|it| it.view != view) {
             let by = Votes::of(&votes.prepares, (view, digest));
@@ -451,17 +451,19 @@ impl Replica {
             }
             Votes::note(&mut votes.commits, cx.id, (view, digest));
             let proofs = prove(Statement::Prepare(view, number, digest), by);
+            let mut slot = slot.clone();
             slot.prepared = Some(Certificate { view, proposal: slot.proposal.clone(), proofs });
-            cx.write(Write::Slot(number, Some(Box::new(slot.clone()))));
+            cx.write(Write::Slot(number, Some(Box::new(slot))));
             self.send_all(cx, &Msg::Commit { view, number, digest });
         }
-        if slot.committed.is_none() {
+        if !is_committed {
             let by =
                 self.votes.get(&number).map(|it| Votes::of(&it.commits, (view, digest))).unwrap_or_default();
             if by.len() < quorum {
                 return;
             }
             let proofs = prove(Statement::Commit(view, number, digest), by);
+            let Some(mut slot) = cx.disk().slots.get(&number).cloned() else { return };
             slot.committed = Some(Certificate { view, proposal: slot.proposal.clone(), proofs });
             cx.write(Write::Slot(number, Some(Box::new(slot))));
             self.execute(&mut cx.serving([request_name(digest)], "replication"), true);

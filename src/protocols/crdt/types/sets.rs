@@ -2,6 +2,7 @@
 use distlab_components::versions::{Dot, DotSet, Run};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Fingerprint, Ghost, SortedMap, SortedSet, Value};
+use smallvec::SmallVec;
 
 use crate::crdt::{Config, Mutant};
 
@@ -33,12 +34,15 @@ pub struct OrSet {
     additions: Ghost<Additions>,
 }
 
-/// The number of additions from which a set counts them by element, so that its size is cheap to record.
-const MIN_COUNTED: usize = 32;
+/// The number of additions from which a set indexes them by element, so that no update or trace scans them all.
+const MIN_INDEXED: usize = 32;
 
-/// The number of additions by the hash of their element. Most copies are only sent, so a copy has none until it changes.
+/// The sorted dots of the additions, by the hash of their element.
+type Index = SortedMap<u64, SmallVec<[Dot; 1]>>;
+
+/// The index of a set. Most copies are only sent, so a copy has none until it changes.
 #[derive(Debug, Default)]
-struct Additions(Option<Box<SortedMap<u64, u32>>>);
+struct Additions(Option<Box<Index>>);
 
 impl Clone for Additions {
     fn clone(&self) -> Self {
@@ -49,37 +53,49 @@ impl Clone for Additions {
 impl OrSet {
     /// Returns the number of distinct elements.
     pub(super) fn size(&self) -> usize {
-        self.additions.0.0.as_ref().map_or_else(|| self.count_additions().len(), |counts| counts.len())
+        self.additions.0.0.as_ref().map_or_else(|| self.count_elements(), |index| index.len())
     }
 
-    fn count_additions(&self) -> SortedMap<u64, u32> {
-        let mut counts = SortedMap::new();
-        self.elements.values().for_each(|element| *counts.entry(Fingerprint::of(element)).or_default() += 1);
-        counts
+    fn count_elements(&self) -> usize {
+        self.elements.values().map(Fingerprint::of).collect::<SortedSet<u64>>().len()
+    }
+
+    fn build_index(&self) -> Index {
+        let mut index = Index::new();
+        for (dot, element) in &self.elements {
+            index.entry(Fingerprint::of(element)).or_default().push(*dot);
+        }
+        index
     }
 
     /// Inserts or, for `None`, removes the addition with this dot.
     fn set(&mut self, dot: Dot, element: Option<&Value>) {
-        if self.additions.0.0.is_none() && self.elements.len() >= MIN_COUNTED {
-            self.additions.0.0 = Some(Box::new(self.count_additions()));
+        if self.additions.0.0.is_none() && self.elements.len() >= MIN_INDEXED {
+            self.additions.0.0 = Some(Box::new(self.build_index()));
         }
-        let replaced = match element {
-            Some(element) => self.elements.insert(dot, element.clone()),
-            None => self.elements.remove(&dot),
-        };
-        let Some(counts) = &mut self.additions.0.0 else { return };
-        if let Some(element) = element {
-            *counts.entry(Fingerprint::of(element)).or_default() += 1;
-        }
-        if let Some(replaced) = replaced.as_ref().map(Fingerprint::of)
-            && let Some(count @ 2..) = counts.remove(&replaced)
+        let replaced = self.elements.set(dot, element.cloned());
+        let Some(index) = &mut self.additions.0.0 else { return };
+        if let Some(hash) = replaced.as_ref().map(Fingerprint::of)
+            && let Some(dots) = index.get_mut(&hash)
         {
-            counts.insert(replaced, count - 1);
+            dots.retain(|other| *other != dot);
+            if dots.is_empty() {
+                index.remove(&hash);
+            }
+        }
+        if let Some(element) = element {
+            let dots = index.entry(Fingerprint::of(element)).or_default();
+            dots.insert(dots.partition_point(|other| *other < dot), dot);
         }
     }
 
+    /// Returns the dots of the additions of `element`, in order.
     pub fn dots_of(&self, element: &Value) -> Vec<Dot> {
-        self.elements.iter().filter(|it| it.1 == element).map(|it| *it.0).collect()
+        let Some(index) = &self.additions.0.0 else {
+            return self.elements.iter().filter(|it| it.1 == element).map(|it| *it.0).collect();
+        };
+        let dots = index.get(&Fingerprint::of(element)).into_iter().flatten();
+        dots.copied().filter(|dot| self.elements.get(dot) == Some(element)).collect()
     }
 
     /// Removes the `observed` additions and adds `element`. This does not commute with those additions, so it

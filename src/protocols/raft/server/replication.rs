@@ -128,7 +128,8 @@ impl Server {
         let Role::Leader(leader) = &mut self.role else { return };
         let peer = &mut leader.peers[at];
         if success {
-            if peer.acknowledged(index, leader.round) {
+            // A late acknowledgement of a committed entry commits nothing, unless the voters have changed.
+            if peer.acknowledged(index, leader.round) && (index > self.commit || !self.members.is_empty()) {
                 self.advance_commit(cx);
             }
         } else if peer.refused(&disk.log, round, index, hint_index, hint_term) {
