@@ -38,7 +38,7 @@ fn later(one: Dot, other: Dot) -> Option<Dot> {
 impl List {
     pub fn of(versions: impl Iterator<Item = Arc<Version>>) -> Self {
         let mut list = Self { all_blind: false, latest: None, versions: versions.collect() };
-        list.versions.sort_unstable_by_key(|it| rank(it));
+        list.versions.sort_by_key(|it| rank(it)); // a merge sort, since merged lists consist of sorted parts
         list.summarize();
         list
     }
@@ -78,6 +78,9 @@ impl List {
     /// Returns a range that includes every version that supersedes `new`, is superseded by it, or shares an
     /// ID with it.
     pub fn related_to(&self, new: &Version) -> Range<usize> {
+        if !self.all_blind {
+            return 0..self.versions.len();
+        }
         let is_beyond = self.latest.is_some_and(|it| it.actor != new.dot.actor || it.count < new.dot.count);
         match new.blind_writer() {
             Some(client) if is_beyond || self.position(new.dot).is_none() => self.involving(client),

@@ -147,9 +147,9 @@ impl Version {
     /// by its dot.
     #[inline]
     pub fn has_seen(&self, other: &Self) -> bool {
+        // A version cannot have seen a later dot of its own actor, so skip the lookup then.
         match other.request {
-            Some(request) => self.seen.has(request),
-            // A version cannot have seen a later dot of its own actor, so skip the lookup then.
+            Some(request) => !other.dot.is_after(self.dot) && self.seen.has(request),
             None => {
                 let is_later = self.dot.actor != other.dot.actor || self.dot.count > other.dot.count;
                 is_later && self.seen.has(other.dot)
@@ -167,6 +167,12 @@ impl Version {
     #[inline]
     fn may_drop(&self, other: &Self) -> bool {
         !matches!(self.stamp, Stamp::Seen) || self.seen.has(other.dot)
+    }
+
+    /// Returns the greatest count of `actor` in the dot and the causal history, or 0 if there is none.
+    fn last(&self, actor: Actor) -> u32 {
+        // The dot of a version exceeds all counts of the same actor that its writer had seen.
+        if self.dot.actor == actor { self.dot.count } else { self.seen.last(actor) }
     }
 
     /// Returns the ID that identifies the write on all nodes: its request ID if it has one, otherwise its

@@ -192,9 +192,13 @@ impl Siblings {
     }
 
     fn last_seen(&self, actor: Actor) -> u32 {
-        // The dot of a version exceeds all counts of the same actor that its writer had seen.
-        let last = |it: &Arc<Version>| if it.dot.actor == actor { it.dot.count } else { it.seen.last(actor) };
-        self.versions().iter().map(last).max().unwrap_or(0)
+        self.versions().iter().map(|version| version.last(actor)).max().unwrap_or(0)
+    }
+
+    /// Like [`last`](Self::last), but leaves out the versions that are shared with `others`.
+    pub fn last_outside(&self, others: &Self, actor: Actor) -> u32 {
+        let outside = self.shared_with(others).filter(|(_, is_shared)| !is_shared);
+        outside.map(|(version, _)| version.last(actor)).max().unwrap_or(0)
     }
 
     /// Returns `true` if the write with the dot or request ID `name` is one of these versions or in the
@@ -292,7 +296,7 @@ impl Siblings {
         let incoming: Versions<'_> = others.shared_with(self).filter(|it| !it.1).map(|it| it.0).collect();
         let shared_count = kept.len();
         let mut new = survivors(&incoming, &own);
-        new.retain(|version| !self.versions().iter().any(|own| own.is(version)));
+        new.retain(|version| !own.iter().any(|own| own.is(version)));
         kept.extend(survivors(&own, &incoming));
         if new.is_empty() && kept.len() == self.versions().len() {
             return None;

@@ -56,8 +56,11 @@ pub struct Record {
 impl Record {
     /// Returns the highest count that the actor `own` has issued for this key.
     pub fn last(&self, own: Actor) -> u32 {
-        let named = if own.turn == self.turn { self.named } else { 0 };
-        self.siblings.last(own).max(named)
+        self.siblings.last(own).max(self.named_by(own))
+    }
+
+    fn named_by(&self, own: Actor) -> u32 {
+        if own.turn == self.turn { self.named } else { 0 }
     }
 
     /// Returns the record with `siblings` merged in, or `None` if that changes nothing. `own` is the actor of
@@ -65,8 +68,10 @@ impl Record {
     pub fn with(&self, siblings: &Siblings, own: Actor) -> Option<Self> {
         let merged = self.siblings.merged(siblings);
         let (is_changed, all) = (merged.is_some(), merged.unwrap_or_else(|| self.siblings.clone()));
-        let given = self.last(own).max(siblings.last(own));
-        let named = if given > all.last(own) { given } else { 0 };
+        // Only the versions that the merge drops can hold a count that would be forgotten.
+        let dropped = self.siblings.last_outside(&all, own).max(siblings.last_outside(&all, own));
+        let given = self.named_by(own).max(dropped);
+        let named = if given > 0 && given > all.last(own) { given } else { 0 };
         (is_changed || named > self.named).then_some(Self { turn: self.turn, named, siblings: all })
     }
 }
