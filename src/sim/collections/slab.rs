@@ -1,4 +1,6 @@
 //! A vector whose vacant slots are reused, so that a value keeps its index and is never moved.
+use std::mem::ManuallyDrop;
+
 use distlab_data::{Deserialize, Serialize};
 
 /// Values by the numbers of their slots.
@@ -17,9 +19,10 @@ impl<T> Default for Slab<T> {
 impl<T> Slab<T> {
     #[inline(always)] // the value is then built in its slot
     pub(crate) fn add(&mut self, value: T) -> u32 {
+        let value = ManuallyDrop::new(value); // to drop it after a panic, it would have to be built on the stack
         let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
         // The slot is vacant, so no code that drops a value is needed.
-        std::mem::forget(self.all[slot as usize].replace(value));
+        std::mem::forget(self.all[slot as usize].replace(ManuallyDrop::into_inner(value)));
         slot
     }
 

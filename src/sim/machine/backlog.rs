@@ -19,8 +19,12 @@ impl Slowdown {
     /// Returns the duration of a job that takes `work` at full speed.
     #[inline]
     pub(crate) fn duration(self, work: Time) -> Time {
-        let stretched = if self.factor == 1.0 { work } else { (work as f64 * self.factor) as Time };
-        stretched.saturating_add(self.extra)
+        (if self.factor == 1.0 { work } else { self.stretch(work) }).saturating_add(self.extra)
+    }
+
+    #[inline(never)] // inlined, it would be computed for any factor
+    fn stretch(self, work: Time) -> Time {
+        (work as f64 * self.factor) as Time
     }
 
     /// Changes the speed of all remaining work to this one, including the rest of the job in service. Returns the

@@ -29,6 +29,13 @@ pub(crate) struct Travelling {
     pub(crate) slot: u32,
 }
 
+impl Travelling {
+    #[inline(always)]
+    pub(crate) fn moment(&self) -> Moment {
+        (self.due, self.number)
+    }
+}
+
 /// The letters of one node, by their slots in [`Inboxes::letters`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Inbox {
@@ -129,7 +136,7 @@ impl<P: Protocol> Inboxes<P> {
             };
             found.extend(inbox.jobs.iter().map(|(job, slot)| listed((job.end, job.number), *slot, true)));
             let travelling = inbox.travelling.clone().into_sorted_vec().into_iter().rev();
-            found.extend(travelling.map(|Reverse(next)| listed((next.due, next.number), next.slot, false)));
+            found.extend(travelling.map(|Reverse(next)| listed(next.moment(), next.slot, false)));
         }
         found
     }
@@ -150,7 +157,7 @@ impl<P: Protocol> Inboxes<P> {
         let take = |next: Travelling| {
             let letter = self.letters.take(next.slot);
             inbox.overtaking -= u32::from(letter.transit.stage == Stage::Whole || letter.transfer == 0);
-            ((next.due, next.number), letter)
+            (next.moment(), letter)
         };
         taken.into_iter().map(take).collect()
     }

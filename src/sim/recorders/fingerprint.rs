@@ -48,25 +48,9 @@ fn short_word(bytes: &[u8]) -> u64 {
     }
 }
 
-/// Implements `Hasher` methods by passing their input to `write_u64` as 64-bit words.
-macro_rules! hash_words {
-    () => {
-        hash_words!(
-            write_u8(u8), write_u16(u16), write_u32(u32), write_usize(usize),
-            write_i8(i8), write_i16(i16), write_i32(i32), write_i64(i64), write_isize(isize)
-        );
-    };
+/// Implements methods of `Hasher` that pass an integer to `write_u64`.
+macro_rules! as_words {
     ($($method:ident($ty:ty)),*) => {
-        #[inline]
-        fn write(&mut self, bytes: &[u8]) {
-            let (words, rest) = bytes.as_chunks::<8>();
-            for word in words {
-                self.write_u64(u64::from_le_bytes(*word));
-            }
-            if !rest.is_empty() {
-                self.write_u64(short_word(rest) ^ ((rest.len() as u64) << 56));
-            }
-        }
         $(#[inline] fn $method(&mut self, it: $ty) {
             self.write_u64(it as u64);
         })*
@@ -83,23 +67,18 @@ impl Hasher for Fingerprint {
         let product = u128::from(self.0 ^ it) * u128::from(FOLD);
         self.0 = ((product as u64) ^ ((product >> 64) as u64)).wrapping_add(STEP).rotate_left(29);
     }
-    hash_words!();
-}
-
-/// Feeds two hashers in a single pass over a value.
-pub(crate) struct HasherPair(pub Fingerprint, pub Fingerprint);
-
-impl Hasher for HasherPair {
     #[inline]
-    fn finish(&self) -> u64 {
-        self.0.finish()
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks::<8>();
+        for word in words {
+            self.write_u64(u64::from_le_bytes(*word));
+        }
+        if !rest.is_empty() {
+            self.write_u64(short_word(rest) ^ ((rest.len() as u64) << 56));
+        }
     }
-    #[inline]
-    fn write_u64(&mut self, it: u64) {
-        self.0.write_u64(it);
-        self.1.write_u64(it);
-    }
-    hash_words!();
+    as_words!(write_u8(u8), write_u16(u16), write_u32(u32), write_usize(usize));
+    as_words!(write_i8(i8), write_i16(i16), write_i32(i32), write_i64(i64), write_isize(isize));
 }
 
 #[cfg(test)]
@@ -112,18 +91,6 @@ mod tests {
     fn hash_is_the_same_on_every_platform() {
         assert_eq!(Fingerprint::of(&(1u64, "abc", [1u8, 2, 3])), 14_937_195_287_972_433_100);
         assert_eq!(Fingerprint::of(&7usize), Fingerprint::of(&7u64));
-    }
-
-    #[test]
-    fn paired_hashers_equal_separate_ones() {
-        let value = (-3_i32, "abcdefghijk", [7_u16, 9], 1_u128 << 90, Some(true));
-        let mut both = HasherPair(Fingerprint::new(1), Fingerprint::new(2));
-        value.hash(&mut both);
-        for (seed, found) in [(1, both.0), (2, both.1)] {
-            let mut alone = Fingerprint::new(seed);
-            value.hash(&mut alone);
-            assert_eq!(found, alone);
-        }
     }
 
     #[test]

@@ -403,8 +403,10 @@ fn invariants_see_every_write_and_all_are_counted() {
 fn busy_world(seed: u64, trace: TraceLevel) -> World<Carrier> {
     let mut rng = crate::Rng::stream(seed, crate::Purpose::Node, 0, 0);
     let latency = [Distribution::Constant(MS), Distribution::Uniform { min: 0, max: 3 * MS }];
-    let services = [Distribution::Constant(MS / 2), Distribution::Exponential { mean: MS }, Distribution::Constant(0)];
-    let network = Network { latency: latency[rng.below(2) as usize].clone(), fifo: rng.below(2) == 0, ..lan() };
+    let services =
+        [Distribution::Constant(MS / 2), Distribution::Exponential { mean: MS }, Distribution::Constant(0)];
+    let network =
+        Network { latency: latency[rng.below(2) as usize].clone(), fifo: rng.below(2) == 0, ..lan() };
     let service = Some(services[rng.below(3) as usize].clone());
     let mut world = world(4, Config { seed, service, trace, ..on(network) });
     world.set_free(NodeId(3), false);
@@ -424,7 +426,8 @@ fn busy_world(seed: u64, trace: TraceLevel) -> World<Carrier> {
 #[test]
 fn inboxes_that_look_ahead_leave_the_same_world_as_single_steps_and_a_full_trace() {
     for seed in 0..60 {
-        let (mut sliced, mut stepped) = (busy_world(seed, TraceLevel::Off), busy_world(seed, TraceLevel::Off));
+        let (mut sliced, mut stepped) =
+            (busy_world(seed, TraceLevel::Off), busy_world(seed, TraceLevel::Off));
         let mut traced = busy_world(seed, TraceLevel::Full);
         for deadline in (1..=200).map(|slice| slice * 7_001_000) {
             sliced.run_until(deadline).unwrap();

@@ -48,6 +48,7 @@ pub use pool::run_plain_pool;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 pub use router::PyRouter;
+use running::no_operation;
 
 use super::actor::{Actor, ActorMonitor};
 use super::causes::{CauseReader, NodeFields};
@@ -992,12 +993,5 @@ impl PyWorld {
     #[pyo3(signature = (saved, nodes = Vec::new()))]
     fn open<'py>(py: Python<'py>, saved: &[u8], nodes: Vec<Object<'py>>) -> PyResult<(Self, Object<'py>)> {
         save::open(py, saved, &nodes)
-    }
-}
-
-fn no_operation(py: Python<'_>, op: u64) -> PyErr {
-    match op.into_pyobject(py) {
-        Ok(op) => bad_value("op", op.as_any(), "the number of an operation"),
-        Err(never) => match never {},
     }
 }

@@ -1,4 +1,5 @@
 //! The goals to which a world runs: a time, a response, the end of a fault run, or the results of many trials.
+use distlab_py_convert::errors::bad_value;
 use distlab_py_convert::fault;
 use distlab_py_convert::interrupt::run_interruptible;
 use distlab_sim::{OpId, Plan, Time, World, cancellable_trials};
@@ -7,7 +8,7 @@ use pyo3::types::PyDict;
 
 use super::driven::Goal;
 use super::engine::{Engine, run_slice};
-use super::{Object, columns, no_operation};
+use super::{Object, columns};
 use crate::actor::Actor;
 use crate::plans::PyFaultRun;
 
@@ -110,5 +111,12 @@ impl Engine {
         };
         self.run(py, &mut slice, &mut || Ok(()))?;
         interrupt.map_or_else(|| columns::trials(py, &rows), Err)
+    }
+}
+
+pub(super) fn no_operation(py: Python<'_>, op: u64) -> PyErr {
+    match op.into_pyobject(py) {
+        Ok(op) => bad_value("op", op.as_any(), "the number of an operation"),
+        Err(never) => match never {},
     }
 }

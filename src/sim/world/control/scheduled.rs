@@ -199,7 +199,7 @@ impl<P: Protocol> World<P> {
             self.core.record(RowKind::Duplicate, from, to, number, || label(&msg));
         }
         self.core.cause = number;
-        self.arrive::<false>((from, to), from, msg, number, 0)
+        self.arrive((from, to), from, msg, number, 0)
     }
 
     fn end_schedule(&mut self, drawn: &[u64]) {

@@ -6,7 +6,6 @@
 //! the alarm rings only when a service can end, and the letters that have arrived by then are admitted afterwards, each at
 //! its own time. So a message passes the event queue once, and the run is the same either way.
 use std::cmp::Reverse;
-use std::collections::binary_heap::PeekMut;
 
 use super::queue::Moment;
 use crate::error::Error;
@@ -63,7 +62,7 @@ impl<P: Protocol> World<P> {
         self.admit(node, moment);
         let jobs = &mut self.core.inboxes.of_nodes[node.index()].jobs;
         let ended = jobs.pop_front_if(|(job, _)| (job.end, job.number) <= moment);
-        self.plan_alarm(node);
+        self.plan_next_alarm(node);
         let Some((job, slot)) = ended else { return Ok(false) };
         self.begin_event(job.end, job.number);
         self.core.node_load.leave_processor(node, self.core.now);
@@ -78,8 +77,13 @@ impl<P: Protocol> World<P> {
     }
 
     /// Sets the alarm of an inbox for the next thing that can happen in it.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn plan_alarm(&mut self, node: NodeId) {
+        self.plan_next_alarm(node);
+    }
+
+    #[inline(always)] // a part of `on_alarm`
+    fn plan_next_alarm(&mut self, node: NodeId) {
         let inbox = &self.core.inboxes.of_nodes[node.index()];
         let mut next = inbox.jobs.front().map(|(job, _)| (job.end, job.number));
         if (next.is_none() || inbox.lookahead.is_none())
@@ -101,7 +105,7 @@ impl<P: Protocol> World<P> {
     #[inline(always)] // often nothing is due
     pub(crate) fn admit(&mut self, node: NodeId, until: Moment) {
         let next = self.core.inboxes.of_nodes.get(node.index()).and_then(|inbox| inbox.travelling.peek());
-        if next.is_some_and(|Reverse(next)| (next.due, next.number) <= until) {
+        if next.is_some_and(|next| next.0.moment() <= until) {
             self.admit_due(node, until);
         }
     }
@@ -110,31 +114,33 @@ impl<P: Protocol> World<P> {
     fn admit_due(&mut self, node: NodeId, until: Moment) {
         loop {
             let inbox = &mut self.core.inboxes.of_nodes[node.index()];
-            let Some(mut first) = inbox.travelling.peek_mut() else { return };
-            let Reverse(Travelling { due, number, slot }) = *first;
-            if (due, number) > until {
+            let Some(&Reverse(mut next)) = inbox.travelling.peek().filter(|next| next.0.moment() <= until)
+            else {
                 return;
-            }
-            let Letter { transit, transfer, .. } = self.core.inboxes.letters.get_mut(slot);
+            };
+            inbox.travelling.pop();
+            let Letter { transit, transfer, .. } = self.core.inboxes.letters.get_mut(next.slot);
+            inbox.overtaking -= u32::from(transit.stage == Stage::Whole || *transfer == 0);
             if transit.stage == Stage::Reaches {
                 let interface = &mut self.nodes[node.index()].machine.interface;
                 (transit.passing, transit.stage) =
                     (interface.receive(transit.passing, *transfer), Stage::Whole);
-                first.0.due = transit.passing.last;
-                inbox.overtaking += u32::from(*transfer > 0);
-                continue;
+                next.due = transit.passing.last;
+                if next.moment() > until || inbox.travelling.peek().is_some_and(|other| other.0 < next) {
+                    inbox.travelling.push(Reverse(next));
+                    inbox.overtaking += 1;
+                    continue;
+                }
             }
-            PeekMut::pop(first);
-            inbox.overtaking -= 1;
             let size = transit.size;
             match self.core.inboxes.looks_ahead_since.filter(|_| inbox.lookahead.is_some()) {
                 Some(since) => {
-                    let at = due.max(since); // manual mode can leave letters overdue
+                    let at = next.due.max(since); // manual mode can leave letters overdue
                     self.core.count_received(node, at, size);
-                    self.serve_letter(node, (at, number), slot);
+                    self.serve_letter(node, (at, next.number), next.slot);
                     self.core.latest_arrival = self.core.latest_arrival.max(at);
                 }
-                None => self.receive_letter(node, (due, number), slot),
+                None => self.receive_letter(node, next.moment(), next.slot),
             }
         }
     }

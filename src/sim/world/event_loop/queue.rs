@@ -52,6 +52,28 @@ fn is_alarm(key: Key) -> bool {
     key as u32 & ALARM != 0
 }
 
+/// The earliest entry of a queue: an event or an alarm.
+#[derive(Clone, Copy)]
+pub(crate) struct First(Key);
+
+impl First {
+    #[inline(always)]
+    pub(crate) fn at(self) -> Time {
+        time_of(self.0)
+    }
+
+    #[inline(always)]
+    pub(crate) fn moment(self) -> Moment {
+        (time_of(self.0), number_of(self.0))
+    }
+
+    /// Returns the node whose alarm it is.
+    #[inline(always)]
+    pub(crate) fn alarm(self) -> Option<NodeId> {
+        is_alarm(self.0).then(|| NodeId(slot_of(self.0) as u32))
+    }
+}
+
 /// A bucket with at most this many keys is moved to `Queue::front`, the sorted list of the smallest keys,
 /// without being split.
 const SMALL_BUCKET: usize = 24;
@@ -166,7 +188,7 @@ impl<T> Queue<T> {
         number
     }
 
-    /// Adds an alarm for the inbox of a node. It is not saved, and only [`pop_alarm`](Self::pop_alarm) returns it.
+    /// Adds an alarm for the inbox of a node. It is not saved, and only [`first`](Self::first) returns it.
     #[inline(never)]
     pub(crate) fn push_alarm(&mut self, (at, number): Moment, node: NodeId) {
         assert!(node.0 < ALARM, "at most {ALARM} nodes have an inbox");
@@ -174,13 +196,11 @@ impl<T> Queue<T> {
         self.add_key(key(at, number, ALARM | node.0));
     }
 
-    /// Removes the earliest entry if it is an alarm, and returns its node.
+    /// Removes the earliest entry, which must be an alarm.
     #[inline(always)]
-    pub(crate) fn pop_alarm(&mut self) -> Option<NodeId> {
-        let first = self.front.keys().first().copied().filter(|first| is_alarm(*first))?;
-        self.pop_key();
+    pub(crate) fn pop_alarm(&mut self) {
+        self.drop_first();
         self.len -= 1;
-        Some(NodeId(slot_of(first) as u32))
     }
 
     /// Removes all alarms. Takes O(n) time, if there are any.
@@ -235,19 +255,24 @@ impl<T> Queue<T> {
 
     /// Returns the time of the earliest entry.
     pub fn next_at(&self) -> Option<Time> {
-        self.next_moment().map(|(at, _)| at)
+        self.first().map(First::at)
     }
 
-    /// Returns the position of the earliest entry.
     #[inline(always)]
-    pub(crate) fn next_moment(&self) -> Option<Moment> {
-        self.front.keys().first().map(|&first| (time_of(first), number_of(first)))
+    pub(crate) fn first(&self) -> Option<First> {
+        self.front.keys.get(self.front.popped).copied().map(First)
+    }
+
+    /// Returns the event of the earliest entry, unless that is an alarm.
+    #[inline(always)]
+    pub(crate) fn event_of(&self, first: First) -> Option<&T> {
+        (!is_alarm(first.0)).then(|| self.event(first.0))
     }
 
     /// Returns the earliest entry, unless it is an alarm.
     #[inline]
     pub(crate) fn peek(&self) -> Option<&T> {
-        self.front.keys().first().filter(|first| !is_alarm(**first)).map(|&first| self.event(first))
+        self.event_of(self.first()?)
     }
 
     /// Returns the slab index of any event for which `matches` is true. Takes O(n) time.
@@ -257,20 +282,24 @@ impl<T> Queue<T> {
     }
 
     /// Removes the earliest entry, which must not be an alarm, and returns it with its time and sequence number.
-    #[inline(always)] // a call would copy the event once more
     pub fn pop(&mut self) -> Option<(Time, u64, T)> {
-        let first = self.pop_key()?;
-        Some((time_of(first), number_of(first), self.take(first)))
+        let first = self.first()?;
+        Some((first.at(), number_of(first.0), self.pop_event(first)))
+    }
+
+    /// Removes the earliest entry, which must be an event, and returns that.
+    #[inline(always)] // a call would copy the event once more
+    pub(crate) fn pop_event(&mut self, first: First) -> T {
+        self.drop_first();
+        self.take(first.0)
     }
 
     #[inline(always)]
-    fn pop_key(&mut self) -> Option<Key> {
-        let &first = self.front.keys().first()?;
+    fn drop_first(&mut self) {
         self.front.drop_first();
-        if self.front.keys().is_empty() {
+        if self.front.popped == self.front.keys.len() {
             self.refill();
         }
-        Some(first)
     }
 
     /// Removes the event with the given sequence number, and returns it with its time. Takes O(n) time.
@@ -565,10 +594,11 @@ mod tests {
                     queue.push_alarm((at, number - 1), NodeId(7));
                     queue.push_alarm((at + ahead, number), NodeId(8));
                     prop_assert!(queue.peek().is_none());
-                    prop_assert_eq!(queue.pop_alarm(), Some(NodeId(7)));
+                    prop_assert_eq!(queue.first().and_then(First::alarm), Some(NodeId(7)));
+                    queue.pop_alarm();
                     prop_assert_eq!(queue.in_order().len(), plain.len());
                     queue.remove_alarms();
-                    prop_assert_eq!(queue.pop_alarm(), None);
+                    prop_assert!(queue.peek().is_some());
                 } else {
                     let popped = queue.pop().map(|(at, number, _)| (at, number));
                     prop_assert_eq!(popped, plain.pop_first());

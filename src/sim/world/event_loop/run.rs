@@ -2,16 +2,16 @@
 //!
 //! Start at [`World::dispatch_as`], which tells a step from its input to the check of the invariants.
 use std::cell::Cell;
-use std::hash::Hash;
+use std::hash::{Hash, Hasher};
 
 use super::calm::ends_calm;
 use super::port::{Port, is_out_of_band};
-use super::queue::Moment;
+use super::queue::{First, Moment};
 use super::transit::Route;
 use crate::error::Error;
 use crate::machine::timers::Due;
 use crate::network::transfer::{Transfer, Transit};
-use crate::recorders::fingerprint::HasherPair;
+use crate::recorders::fingerprint::Fingerprint;
 use crate::recorders::states::Handled;
 use crate::recorders::timeline::RoleChanges;
 use crate::recorders::trace::{NO_NODE, RowKind};
@@ -43,9 +43,9 @@ impl<P: Protocol> World<P> {
         self.ensure_runnable()?;
         self.set_all_alarms();
         while !self.only_background_remains()
-            && let Some(moment) = self.core.queue.next_moment()
+            && let Some(first) = self.core.queue.first()
         {
-            if self.execute_next(moment)? {
+            if self.execute_first(first)? {
                 return Ok(true);
             }
         }
@@ -123,7 +123,7 @@ impl<P: Protocol> World<P> {
     fn catch_up(&mut self, run: &Run<'_, P>, stopped: &Result<bool, Error>) {
         let deadline = (run.deadline, u64::MAX);
         self.admit_all(match stopped {
-            Ok(false) => self.core.queue.next_moment().map_or(deadline, |next| next.min(deadline)),
+            Ok(false) => self.core.queue.first().map_or(deadline, |next| next.moment().min(deadline)),
             _ => run.latest,
         });
     }
@@ -133,9 +133,8 @@ impl<P: Protocol> World<P> {
     #[inline(never)]
     fn run_events<const CALM: bool>(&mut self, run: &mut Run<'_, P>) -> Result<bool, Error> {
         let mut widening = if CALM { self.core.node_load.next_widening(self.core.now) } else { Time::MAX };
-        while let Some(moment @ (at, _)) = self.core.queue.next_moment().filter(|(at, _)| *at <= run.deadline)
-        {
-            let must_stop = match self.core.queue.peek() {
+        while let Some(first) = self.core.queue.first().filter(|first| first.at() <= run.deadline) {
+            let must_stop = match self.core.queue.event_of(first) {
                 None | Some(Event::Arrive { .. }) => false, // the most frequent entries need neither test
                 Some(event) if CALM && ends_calm(event) => true,
                 _ => run.deadline == Time::MAX && self.only_background_remains(),
@@ -143,15 +142,15 @@ impl<P: Protocol> World<P> {
             if must_stop {
                 break;
             }
-            if CALM && at > widening {
+            if CALM && first.at() > widening {
                 // Each arrival is recorded in a bin of the width that its own time has.
                 self.admit_all((widening, u64::MAX));
                 widening = self.core.node_load.next_widening(widening + 1);
                 continue;
             }
-            run.latest = moment;
+            run.latest = first.moment();
             let is_step =
-                if CALM { self.execute_next_as::<true>(moment)? } else { self.execute_next(moment)? };
+                if CALM { self.execute_first_as::<true>(first)? } else { self.execute_first(first)? };
             if is_step {
                 *run.events += 1;
                 run.left -= 1;
@@ -164,23 +163,25 @@ impl<P: Protocol> World<P> {
     }
 
     #[inline(never)]
-    fn execute_next(&mut self, moment: Moment) -> Result<bool, Error> {
-        self.execute_next_as::<false>(moment)
+    fn execute_first(&mut self, first: First) -> Result<bool, Error> {
+        self.execute_first_as::<false>(first)
     }
 
-    /// Executes the earliest entry of the event queue, which is at `moment`. Returns as [`execute`](Self::execute) does.
+    /// Removes and executes the earliest entry of the event queue. Returns as [`execute`](Self::execute) does.
     #[inline(always)]
-    fn execute_next_as<const CALM: bool>(&mut self, moment: Moment) -> Result<bool, Error> {
-        if let Some(node) = self.core.queue.pop_alarm() {
+    fn execute_first_as<const CALM: bool>(&mut self, first: First) -> Result<bool, Error> {
+        let moment @ (at, number) = first.moment();
+        if let Some(node) = first.alarm() {
+            self.core.queue.pop_alarm();
             return self.on_alarm::<CALM>(node, moment);
         }
-        let (at, number, event) = self.core.queue.pop().expect("there is a next event");
         if CALM
             && self.core.inboxes.looks_ahead_since.is_some()
-            && let Some(node) = event.node()
+            && let Some(node) = self.core.queue.event_of(first).and_then(Event::node)
         {
             self.admit(node, moment); // earlier arrivals come first, in the processor and in the records
         }
+        let event = self.core.queue.pop_event(first);
         self.execute_as::<CALM>(at, number, event)
     }
 
@@ -223,10 +224,15 @@ impl<P: Protocol> World<P> {
     ) -> Result<bool, Error> {
         self.begin_event(at, number);
         match event {
-            // Inputs of nodes. A fault may drop them, or a service time delay them.
-            Event::Arrive { from, to, msg, lasted } => {
-                self.arrive::<CALM>((from, to), from, msg, number, lasted)?
+            // Inputs of nodes. In general a fault may drop them, or a service time delay them.
+            Event::Arrive { from, to, msg, lasted }
+                if CALM && self.core.links.network.interface.is_none() && self.takes_at_once(to) =>
+            {
+                self.core.count_received(to, self.core.now, 0);
+                self.core.lasted = lasted;
+                self.step_as::<CALM>(to, Input::Message(from, msg))?;
             }
+            Event::Arrive { from, to, msg, lasted } => self.arrive((from, to), from, msg, number, lasted)?,
             Event::Local { from, to, msg } => self.step_as::<CALM>(to, Input::Message(from, msg))?,
             Event::Loopback { node, incarnation, msg } => {
                 if self.is_current(node, incarnation) {
@@ -256,8 +262,8 @@ impl<P: Protocol> World<P> {
                 return Ok(false);
             }
             Event::Next { load, client } => match self.next_request(load, client) {
-                Some((op, call)) if CALM && self.nodes[client.index()].is_up() => {
-                    self.serve::<CALM>(client, Input::Call(op, call), 0)?;
+                Some((op, call)) if CALM && self.takes_at_once(client) => {
+                    self.step_as::<CALM>(client, Input::Call(op, call))?;
                 }
                 Some((op, call)) => self.deliver_call(client, op, call)?,
                 None => {}
@@ -311,10 +317,8 @@ impl<P: Protocol> World<P> {
         self.core.count(id, |metrics| metrics.events += 1);
         self.last_node = Some(id);
         self.core.count_input::<CALM>(id, &input);
-        let mut both = HasherPair(self.fingerprint, node.fingerprint);
-        (self.core.now, id).hash(&mut both);
-        self.core.hash_input(&input, &mut both);
-        HasherPair(self.fingerprint, node.fingerprint) = both;
+        self.core.hash_input(&input, &mut node.fingerprint);
+        self.fingerprint.write_u64(node.fingerprint.finish() ^ u64::from(id.0));
         // 3. Call the handler, unless it runs outside the world. It sees only its node's clock and disk. The port
         // turns its messages and timers into later events, and holds back the outputs that follow an unsynced write.
         if !CALM && node.machine.external {
@@ -443,8 +447,14 @@ impl<P: Protocol> World<P> {
         node.takes_inputs() && node.machine.incarnation == incarnation
     }
 
-    #[inline(always)] // a call would copy the message
-    pub(crate) fn arrive<const CALM: bool>(
+    /// Returns `true` if a node of a calm world handles its next input without a delay.
+    #[inline(always)]
+    pub(super) fn takes_at_once(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].is_up() && !self.may_wait(node)
+    }
+
+    #[inline(never)]
+    pub(crate) fn arrive(
         &mut self,
         (sender, to): Route,
         from: NodeId,
@@ -452,37 +462,18 @@ impl<P: Protocol> World<P> {
         number: u64,
         lasted: Time,
     ) -> Result<(), Error> {
-        let network = &self.core.links.network;
-        let needs_size = if CALM { network.interface.is_some() } else { network.needs_sizes() };
-        let size = if needs_size { size_of_message::<P>(&msg) } else { 0 };
-        if !CALM && self.core.is_cut_connection(from, to) && !is_out_of_band::<P>(&msg) {
+        let size = if self.core.links.network.needs_sizes() { size_of_message::<P>(&msg) } else { 0 };
+        if self.core.is_cut_connection(from, to) && !is_out_of_band::<P>(&msg) {
             self.arrive_over_cut(
                 number,
                 sender,
                 msg,
                 Transit::arrived(from, to, size, Transfer::at(self.core.now)),
             );
-        } else if self.receive_as::<CALM>((sender, to), from, &msg, number, size) {
-            self.serve::<CALM>(to, Input::Message(sender, msg), lasted)?;
+        } else if self.receive((sender, to), from, &msg, number, size) {
+            self.serve(to, Input::Message(sender, msg), lasted)?;
         }
         Ok(())
-    }
-
-    /// Like [`receive`](Self::receive). In a calm stretch, only a receiver that is down can drop a message.
-    #[inline(always)]
-    pub(super) fn receive_as<const CALM: bool>(
-        &mut self,
-        route @ (_, to): Route,
-        from: NodeId,
-        msg: &P::Msg,
-        number: u64,
-        size: u64,
-    ) -> bool {
-        if !(CALM && self.nodes[to.index()].is_up()) {
-            return self.receive(route, from, msg, number, size);
-        }
-        self.core.count_received(to, self.core.now, size);
-        true
     }
 
     /// Records the arrival of a message of `size` bytes. Returns `false` if a fault drops it.
@@ -606,7 +597,7 @@ impl<P: Protocol> World<P> {
             self.core.count(node, |metrics| metrics.unheard += 1);
             return Ok(());
         }
-        self.serve::<false>(node, Input::Call(op, call), 0)
+        self.serve(node, Input::Call(op, call), 0)
     }
 
     #[cold]
@@ -678,28 +669,38 @@ impl<P: Protocol> Core<P> {
         usage.bytes_received = usage.bytes_received.saturating_add(size);
     }
 
-    /// Hashes an input, as its derived `Hash` does. Where interfaces need the size of each message, the digest from
-    /// that walk stands for the message. Inlined, it tests no kind that its caller knows.
+    /// Hashes the time and an input. Where interfaces need the size of each message, the digest from that walk stands
+    /// for the message. Inlined, it tests no kind that its caller knows.
     #[inline(always)]
-    fn hash_input(&mut self, input: &Input<P>, hasher: &mut HasherPair) {
-        std::mem::discriminant(input).hash(hasher);
+    fn hash_input(&mut self, input: &Input<P>, hasher: &mut Fingerprint) {
+        hasher.write_u64(self.now);
+        let mut write_kind = |kind: u64, peer: NodeId| hasher.write_u64(kind << 32 | u64::from(peer.0));
         match input {
-            Input::Start => {}
+            Input::Start => write_kind(0, NO_NODE),
             Input::Message(from, msg) => {
-                from.hash(hasher);
+                write_kind(1, *from);
                 match self
                     .links
                     .network
                     .interface
                     .and_then(|_| self.digest.take().or_else(|| measure::<P>(msg).1))
                 {
-                    Some(digest) => digest.hash(hasher),
+                    Some(digest) => hasher.write_u64(digest),
                     None => msg.hash(hasher),
                 }
             }
-            Input::Timer(timer) => timer.hash(hasher),
-            Input::Call(op, call) => (op, call).hash(hasher),
-            Input::Down(node, incarnation) => (node, incarnation).hash(hasher),
+            Input::Timer(timer) => {
+                write_kind(2, NO_NODE);
+                timer.hash(hasher);
+            }
+            Input::Call(op, call) => {
+                write_kind(3, NO_NODE);
+                (op, call).hash(hasher);
+            }
+            Input::Down(node, incarnation) => {
+                write_kind(4, *node);
+                incarnation.hash(hasher);
+            }
         }
     }
 

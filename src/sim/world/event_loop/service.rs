@@ -87,26 +87,28 @@ impl<P: Protocol> World<P> {
         }
     }
 
+    /// Returns `true` if a node may have a service time or a backlog.
+    #[inline(always)]
+    pub(super) fn may_wait(&self, id: NodeId) -> bool {
+        let processor = &self.nodes[id.index()].machine.processor;
+        (self.service.is_some() && !self.core.is_free(id))
+            || !self.core.rules_of(id, &self.services).is_empty()
+            || processor.extra > 0
+            || processor.free_at > self.core.now
+    }
+
     /// Queues an input that has come by an event for the node's processor, or handles it immediately if there is no
     /// service time or backlog. For a message, `lasted` is the time from its first byte to its last.
     #[inline(always)] // most such nodes have no service time, and a call would copy the input
-    pub(super) fn serve<const CALM: bool>(
-        &mut self,
-        id: NodeId,
-        input: Input<P>,
-        lasted: Time,
-    ) -> Result<(), Error> {
-        let processor = &self.nodes[id.index()].machine.processor;
-        let may_wait = (self.service.is_some() && !self.core.is_free(id))
-            || !self.core.rules_of(id, &self.services).is_empty()
-            || processor.extra > 0
-            || processor.free_at > self.core.now;
-        if may_wait && let Some(service) = self.service_if_waiting(id, &input) {
+    pub(super) fn serve(&mut self, id: NodeId, input: Input<P>, lasted: Time) -> Result<(), Error> {
+        if self.may_wait(id)
+            && let Some(service) = self.service_if_waiting(id, &input)
+        {
             self.queue_input(id, input, lasted, service);
             return Ok(());
         }
         self.core.lasted = lasted;
-        self.step_as::<CALM>(id, input)
+        self.dispatch(id, input)
     }
 
     /// Draws the service time of an input, as [`draw_service`] does. Returns `None` if the input need not wait.

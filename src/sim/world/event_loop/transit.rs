@@ -180,7 +180,24 @@ impl<P: Protocol> World<P> {
         msg: P::Msg,
         slot: u32,
     ) -> Result<bool, crate::Error> {
-        let transit @ Transit { from, .. } = self.core.transits.take(slot);
+        let transit = self.core.transits.take(slot);
+        if !(CALM && transit.stage == Stage::Whole && !transit.torn && self.takes_at_once(to)) {
+            return self.take_hop(number, sender, msg, transit);
+        }
+        self.core.count_received(to, self.core.now, transit.size);
+        (self.core.lasted, self.core.digest) = (transit.passing.duration(), transit.digest);
+        self.step_as::<CALM>(to, Input::Message(sender, msg)).map(|()| true)
+    }
+
+    #[inline(never)]
+    fn take_hop(
+        &mut self,
+        number: u64,
+        sender: NodeId,
+        msg: P::Msg,
+        transit: Transit,
+    ) -> Result<bool, crate::Error> {
+        let Transit { from, to, .. } = transit;
         match transit.stage {
             _ if transit.torn => {
                 self.core.count(from, |metrics| metrics.lost += 1);
@@ -195,13 +212,13 @@ impl<P: Protocol> World<P> {
                 self.core.schedule_later_hop(number, sender, msg, transit);
                 return Ok(false);
             }
-            Stage::Whole if !CALM && self.core.is_cut_connection(from, to) => {
-                self.arrive_over_cut(number, sender, msg, transit);
+            Stage::Whole if self.core.is_cut_connection(from, to) => {
+                self.arrive_over_cut(number, sender, msg, transit)
             }
             Stage::Whole => {
-                if self.receive_as::<CALM>((sender, to), from, &msg, number, transit.size) {
+                if self.receive((sender, to), from, &msg, number, transit.size) {
                     self.core.digest = transit.digest;
-                    self.serve::<CALM>(to, Input::Message(sender, msg), transit.passing.duration())?;
+                    self.serve(to, Input::Message(sender, msg), transit.passing.duration())?;
                 }
             }
         }
