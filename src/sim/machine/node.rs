@@ -100,7 +100,7 @@ pub(crate) struct Processor {
     pub(crate) extra: Time,
     pub(crate) factor: f64,
     pub(crate) rng: Rng,
-    /// Only for the migration of saves up to 0.8.0: the transfer times of queued messages, by their events.
+    /// Read only by the migrations: the transfer times of queued messages, by their events.
     #[serde(default)]
     pub(crate) lasted: Vec<(u64, Time)>,
     /// The sum of all service times, including those in the queue.

@@ -54,6 +54,11 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    /// Returns a number that grows whenever a message arrives, also if a fault then drops it.
+    pub(crate) fn arrivals(&self) -> u64 {
+        self.delivered + self.cut + self.omitted + self.unheard
+    }
+
     /// Adds all counts of `other`.
     pub(crate) fn add(&mut self, other: &Self) {
         self.events += other.events;

@@ -97,10 +97,10 @@ def test_a_leaders_log_is_read_incrementally(cluster):
     fork, leader = cluster.fork(), cluster.leader
     known = fork.node_summary(leader).log
     for before, kept in [(known, 600), (dl.LogSummary(known.entries[:30]), 29), (dl.LogSummary(), 0)]:
-        log = fork._summary_since(leader, before).log
+        log = fork._shown_summary(leader, slice(None), before).log
         assert (log.kept, log.last) == (kept, 601)
         assert [*known.entries[:kept], *log.entries] == known.entries
     other = [*known.entries[:400], *[(9, "noop")] * 300]
-    log = fork._summary_since(leader, dl.LogSummary(other)).log
+    log = fork._shown_summary(leader, slice(None), dl.LogSummary(other)).log
     assert log.kept <= 399
     assert [*known.entries[: log.kept], *log.entries] == known.entries

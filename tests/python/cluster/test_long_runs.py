@@ -57,7 +57,8 @@ def test_full_queues_do_not_depend_on_slices_saves_or_the_trace(system, options)
     def started(**more):
         cluster = system(3, seed=2, **options, **more).run(until="0.97s")
         cluster.workload(40, until="1.05s")
-        return cluster.at("1.02s").crash("n1", duration="5ms").at("1.03s").slow("n0", factor=2, duration="5ms")
+        cluster.at("1.02s").crash("n1", duration="5ms").at("1.03s").slow("n0", factor=2, duration="5ms")
+        return cluster
 
     whole, stepped, saved = started().run(until="1.1s"), started(), started()
     stepped._world.run_while(lambda: True, 1_100_000_000)
@@ -73,12 +74,11 @@ def test_the_fingerprint_covers_the_content_of_a_measured_message():
             self.text = text
 
         def on_start(self, cx):
-            if cx.name == "n0":
-                cx.send("n1", self.text)
+            cx.send("n1", self.text)
 
         def on_message(self, cx, sender, msg): ...
 
-    first, same, other = (dl.Cluster.of([Sender(text), Sender(text)]).run().fingerprint for text in ("ab", "ab", "ac"))
+    first, same, other = (dl.Cluster.of([Sender(text), Sender("")]).run().fingerprint for text in ("ab", "ab", "ac"))
     assert first == same != other
 
 

@@ -45,7 +45,11 @@ impl<P: Protocol> World<P> {
         while !self.only_background_remains()
             && let Some(first) = self.core.queue.first()
         {
-            if self.execute_first(first)? {
+            // Longer runs do not count an arrival in an inbox, since a calm stretch does not stop for it.
+            let arrivals = self.core.metrics.arrivals();
+            if self.execute_first(first)?
+                || (first.alarm().is_some() && self.core.metrics.arrivals() > arrivals)
+            {
                 return Ok(true);
             }
         }

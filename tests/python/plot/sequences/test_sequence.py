@@ -397,7 +397,7 @@ def test_a_role_from_before_the_followed_operation_is_not_drawn_as_its_effect():
 
 def test_the_interactive_diagram_has_the_outages_from_before_its_rows():
     trace = elected().crash("n2").run_for("1s").set_trace("full", clear=True).run_for("0.1s").trace
-    assert encode(trace, dl.causality(trace))["spans"] == [(2, 0, -1, "down")]
+    assert encode(trace, dl.causality(trace), range(len(trace)))["spans"] == [(2, 0, -1, "down")]
 
 
 def test_a_rejected_update_and_a_falsified_message_are_marked():
