@@ -86,6 +86,12 @@ class Point(NamedTuple):
     drift: float = 0.0  # the relative change of the throughput within the window, if it has a trend
     resources: tuple[Resource, ...] = ()
 
+    def is_below(self, rate: float) -> bool:
+        """Return whether the throughput is clearly below a rate, or has fallen below it, and is not rising."""
+        if self.drift:
+            return self.drift < 0 and self.throughput * (1 + self.drift / 2) < rate
+        return self.interval[1] < rate
+
 
 class _Mark(NamedTuple):
     """The counters at the start of a window."""
@@ -121,8 +127,11 @@ class ClosedLoop:
         self._run_successes(1)
         return len(self._success_times()) > 0
 
-    def measure(self, precision: Precision) -> Point:
-        """Double a window until it is precise enough. If the throughput drifts, the window so far becomes warm-up."""
+    def measure(self, precision: Precision, rival: float = 0.0) -> Point:
+        """Double a window until it is precise enough, or until the throughput is clearly below that of a ``rival``.
+
+        If the throughput drifts, the window so far becomes warm-up.
+        """
         world, batches, events = self._world, precision.batches, self._world.events
         batch = self._batch * max(math.ceil(precision.min_requests / (batches * self._batch)), 1)
         begin, missing = self._mark(), batch * batches + 1
@@ -133,7 +142,7 @@ class ClosedLoop:
             workers = [resource.utilization for resource in point.resources if resource.kind in POOL_KINDS]
             is_transient = bool(point.drift) or (point.is_queueing and max(workers, default=0) >= SATURATED)
             budget = precision.max_events * (SETTLING_FACTOR if is_transient and workers else 1)
-            if (is_precise and not is_transient) or 2 * (world.events - events) > budget:
+            if (is_precise and not is_transient) or point.is_below(rival) or 2 * (world.events - events) > budget:
                 self.events_per_success = (world.events - self._first_event) / max(len(self._success_times()), 1)
                 return point
             begin, batch = self._mark() if is_transient else begin, 2 * batch

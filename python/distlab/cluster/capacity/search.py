@@ -6,8 +6,8 @@ import inspect
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass
-from itertools import pairwise
+from dataclasses import dataclass, field
+from itertools import pairwise, product
 from numbers import Integral
 from typing import TYPE_CHECKING, Any
 
@@ -50,6 +50,9 @@ GROWTH = 1.04
 
 MIN_STEP = 1.04
 """The ratio of two loads between which no further one is measured."""
+
+NEARBY = 1.1
+"""The ratio of two loads up to which they are taken to settle alike."""
 
 MAX_BETWEEN = 12
 """The most loads between the doublings. On a noisy plateau, each lucky one would lead to further ones."""
@@ -173,11 +176,18 @@ class _Load:
     fork: Cluster
     loop: ClosedLoop
     point: Point
+    brief: Point = field(init=False)  # the first measurement
+    is_refined: bool = False
     is_precise: bool = False
 
-    def refine(self) -> None:
-        """Measure it precisely."""
-        self.point, self.is_precise = _sustained(self.loop.measure(FINE)), True
+    def __post_init__(self) -> None:
+        self.brief = self.point
+
+    def refine(self, rival: float) -> None:
+        """Measure it precisely. The first attempt ends as soon as it clearly serves less than ``rival`` per second."""
+        rival = 0.0 if self.is_refined else rival
+        point = self.loop.measure(FINE, rival)
+        self.point, self.is_refined, self.is_precise = _sustained(point), True, not point.is_below(rival)
 
 
 class _Search:
@@ -237,7 +247,8 @@ class _Search:
             if len(self._loads) < most and (count := next(self._untried(best), None)):
                 self._measure(count)
             elif doubtful := next(self._doubtful(best), None):
-                doubtful.refine()
+                lower = (load.point for load in self._loads if load.count < doubtful.count)
+                self._refine(doubtful, max((point.interval[0] for point in lower if self.is_within(point)), default=0))
             else:
                 return best.point
         return Point(self._loads[0].point.clients)
@@ -249,8 +260,20 @@ class _Search:
             return None
         top = max(late, key=lambda load: _least(load.point))
         if _exceeds(top.point, best, MATERIAL) and not top.is_precise:
-            top.refine()  # a new load may serve more before it settles
+            self._refine(top, best.throughput)  # a new load may serve more before it settles
         return top.point if _exceeds(top.point, best, MATERIAL) and not self.is_within(top.point) else None
+
+    def _refine(self, load: _Load, rival: float) -> None:
+        load.refine(rival)
+        self._correct_brief_loads()
+
+    def _correct_brief_loads(self) -> None:
+        """Reduce the brief measurements by what a longer one has lost, or each would seem the best in its turn."""
+        refined = [load for load in self._loads if load.is_refined and load.point.throughput]
+        brief = [load for load in self._loads if not load.is_refined and load.point.throughput]
+        for load, settled in product(brief, refined):
+            corrected = _slowed(load.brief, _shared_excess(load, settled))
+            load.point = min(load.point, corrected, key=lambda point: point.throughput)
 
     def _doubtful(self, best: _Load) -> Iterator[_Load]:
         """Yield the loads that need a precise measurement: the best, and better ones that only just miss the bound."""
@@ -302,6 +325,7 @@ class _Search:
         is_served = loop.warm_up(awaits_every_client=awaits_every_client)
         point = _sustained(loop.measure(ROUGH if self.bound else LIGHT)) if is_served else Point(clients)
         self._loads.insert(len(lower), _Load(count, fork, loop, point))
+        self._correct_brief_loads()
         if not point.throughput:
             return
         if not point.resources:
@@ -328,8 +352,38 @@ def _sustained(point: Point) -> Point:
     While the clients still gather in one queue, the other machines serve more than they will in the end. By the
     utilization law, the excess is that of the work which arrives at this queue.
     """
-    excess = max([1.0, *(resource.offered for resource in bottleneck.saturated(point) if point.is_queueing)])
+    excess = _offered(point) if _is_gathering(point) else 1.0
     excess /= 1 + min(point.drift, 0) / 2  # a falling throughput counts with its level at the end
+    return _slowed(point, excess)
+
+
+def _offered(point: Point) -> float:
+    """Return the most work that has arrived at a saturated resource, as a multiple of what it can do."""
+    return max((resource.offered for resource in bottleneck.saturated(point)), default=0.0)
+
+
+def _is_gathering(point: Point) -> bool:
+    """Return whether the queue of a saturated resource still grows.
+
+    It can do so before the requests get older, since a quorum does not wait for its slowest replica.
+    """
+    return _offered(point) > (1 if point.is_queueing else GROWTH)
+
+
+def _shared_excess(load: _Load, settled: _Load) -> float:
+    """Return the factor by which a brief measurement is too high, as far as a longer one of another load shows it."""
+    before, after = settled.brief, settled.point
+    is_new = _is_gathering(load.brief) or after.is_below(before.interval[0])
+    if not is_new or NEARBY * load.count < settled.count:
+        return 1.0
+    if load.count < settled.count:
+        return before.throughput / after.throughput
+    # More clients take at least as long to settle, but may then still serve as much as fewer do.
+    return min(before.throughput, load.brief.throughput) / after.throughput
+
+
+def _slowed(point: Point, excess: float) -> Point:
+    """Return a load with its throughput divided by a factor, and its mean latency multiplied by it."""
     low, high = point.interval
     return point._replace(
         throughput=point.throughput / excess, interval=(low / excess, high / excess), mean=point.mean * excess
@@ -405,6 +459,8 @@ def _best(points: Sequence[Point]) -> int:
     """
     least = max(map(_least, points))
     tied = [index for index, point in enumerate(points) if point.throughput + _standard_error(point) >= least]
+    if _is_gathering(points[tied[0]]):
+        return tied[0]  # its bottleneck is never idle, and the other resources are busy only until the queue has formed
     limits = set(map(bottleneck.name_of, bottleneck.saturated(points[tied[0]])))
 
     def score(point: Point) -> float:
