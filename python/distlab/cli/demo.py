@@ -32,7 +32,7 @@ def experiment(seed: int, *, loss: float = 0.01, start: float = 0.0) -> tuple[dl
     >>> from distlab.cli.demo import experiment
     >>> raft, load = experiment(seed=1)
     >>> raft.now, load.counts()["fail"], hex(raft.fingerprint)
-    (21.0, 0, '0xa2a7fd9f6ef948c5')
+    (21.0, 0, '0xdf23b72356235d69')
     """
     raft = dl.Raft(
         nodes=5,

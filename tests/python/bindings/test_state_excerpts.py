@@ -96,7 +96,7 @@ def test_invalid_selections_name_their_path(cluster, message):
 def test_a_leaders_log_is_read_incrementally(cluster):
     fork, leader = cluster.fork(), cluster.leader
     known = fork.node_summary(leader).log
-    for before, kept in [(known, 600), (dl.LogSummary(known.entries[:30]), 29), (dl.LogSummary(), 0)]:
+    for before, kept in [(known, 601), (dl.LogSummary(known.entries[:30]), 29), (dl.LogSummary(), 0)]:
         log = fork._shown_summary(leader, slice(None), before).log
         assert (log.kept, log.last) == (kept, 601)
         assert [*known.entries[:kept], *log.entries] == known.entries

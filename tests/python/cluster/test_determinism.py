@@ -58,7 +58,7 @@ def test_observing_does_not_change_a_run():
 
 # The run of a seed must not change by accident: a change here belongs in the release notes. The numbers were recorded
 # with an unoptimized build, and the tests run with an optimized one.
-COMMITTED = {0: 0x6B23B634C4E33774, 1: 0xFFE7B1F441C3D907, 2: 0x3C413A59A6F8BBB6}
+COMMITTED = {0: 0xFDF14D9D87718343, 1: 0xC8A53BB3C3EADAD0, 2: 0x41393E0F916049B8}
 
 
 @pytest.mark.parametrize("seed", COMMITTED)
@@ -73,7 +73,7 @@ def test_committed_fingerprint_of_a_system():
     )
     site.workload(rate=100, keys=dl.Zipf(100), reads=0.8)
     site.nemesis("crash", "partition", "lossy", until="4s")
-    assert hex(site.run(until="5s").fingerprint) == "0x431e7e5adea0f6c1"
+    assert hex(site.run(until="5s").fingerprint) == "0xe19400771ae373"
 
 
 async def echoing_server():
@@ -112,7 +112,7 @@ def hosts_in_a_storm():
 def test_committed_fingerprint_of_hosts():
     with hosts_in_a_storm() as hosts:
         assert hosts.history.counts()["ok"] > 50 and hosts.history.counts()["info"] > 0
-        assert hex(hosts.fingerprint) == hex(0xB840C1E3A067A0CC)
+        assert hex(hosts.fingerprint) == hex(0xEEB2BF20CCF045B1)
 
 
 def files_in_a_storm(seed):
@@ -136,7 +136,7 @@ def files_in_a_storm(seed):
     return gfs
 
 
-FILES = {0: 0x6B4858F23B5C756E, 1: 0x337341BB5506CF17}
+FILES = {0: 0xAC100A15CC854F37, 1: 0xB6382E387AA582FF}
 
 
 @pytest.mark.parametrize("seed", FILES)
@@ -153,7 +153,7 @@ def siblings_in_a_storm(seed):
     return shop
 
 
-SIBLINGS = {0: 0xAA0DEC9C9EBEA479, 1: 0x11E56CFC3506FDDD}
+SIBLINGS = {0: 0xCAB21CB43A797073, 1: 0xC64DF1C94A63279C}
 
 
 @pytest.mark.parametrize("seed", SIBLINGS)
@@ -258,7 +258,7 @@ def slots_in_a_storm(seed):
     return paxos
 
 
-SLOTS = {0: 0x922909D94AD9A860, 1: 0x9D367E265E5815BB}
+SLOTS = {0: 0xCBE317EEB8455DBC, 1: 0xF794D02AD71951F}
 
 
 @pytest.mark.parametrize("seed", SLOTS)

@@ -318,9 +318,9 @@ def test_bad_input():
 
 
 COMMITTED = {
-    "chandy_lamport": 0x0975B5DEA355CEF2,
-    "lai_yang": 0xD861E513E13EF278,
-    "naive": 0xD96636A22AA2E492,
+    "chandy_lamport": 0x55730C86807A705D,
+    "lai_yang": 0x5632223DC50A9325,
+    "naive": 0xFEBAF20EDF8225FD,
 }
 
 

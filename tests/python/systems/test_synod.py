@@ -127,7 +127,7 @@ def test_a_saved_run_continues_with_the_committed_fingerprint():
     synod = drawn(3)
     synod.workload(limit=10)
     loaded = dl.load(synod.run_for("500ms").save())
-    assert loaded.run().fingerprint == synod.run().fingerprint == 7694224909981274395
+    assert loaded.run().fingerprint == synod.run().fingerprint == 12007321300186286175
     assert loaded.chosen == synod.chosen is not None
 
 

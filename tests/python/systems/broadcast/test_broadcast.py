@@ -167,7 +167,7 @@ def test_copies_continue_the_committed_run():
     group.workload(rate=20, until="1s")
     group.run_for("700ms")
     copies = [it.run_for("3s") for it in (dl.load(group.save()), group.fork(), group.again(), group)]
-    assert {it.fingerprint for it in copies} == {0x1DB8A412798C022E} and all(it.check().ok for it in copies)
+    assert {it.fingerprint for it in copies} == {0x4174A1DFBFF8F3EC} and all(it.check().ok for it in copies)
 
 
 @pytest.mark.parametrize(

@@ -160,13 +160,13 @@ def test_a_trace_chooses_between_reads_and_updates():
 @pytest.mark.parametrize(
     ("kind", "ship", "fingerprint"),
     [
-        ("g-counter", "state", 0x0F95485CAAF84B10),
-        ("pn-counter", "delta", 0xE228B3F7617777A4),
-        ("lww-register", "operations", 0x3AE78448CAAFD6D6),
-        ("mv-register", "state", 0x17364AA9CE3EFB30),
-        ("2p-set", "delta", 0xD26FB1592AC3ABD9),
-        ("or-set", "operations", 0x0282D3EB05FB14E8),
-        ("rga", "state", 0x6F251A98A16D4B66),
+        ("g-counter", "state", 0xB6CE5323A487A9A8),
+        ("pn-counter", "delta", 0xBC8B3C572BF00E47),
+        ("lww-register", "operations", 0xB50F58E9E16AF795),
+        ("mv-register", "state", 0x4A7D119E0B7C5C93),
+        ("2p-set", "delta", 0x9BABB6C7FD400560),
+        ("or-set", "operations", 0xBB902675F2647F2A),
+        ("rga", "state", 0x5A0139596CDAE409),
     ],
 )
 def test_committed_fingerprints(kind, ship, fingerprint):

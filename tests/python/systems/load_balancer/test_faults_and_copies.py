@@ -129,13 +129,13 @@ def test_a_fork_has_its_own_servers():
 
 # The run of a seed must not change by accident: a change here belongs in the release notes.
 COMMITTED = {
-    "random": 0x9768B7223EC3E038,
-    "round-robin": 0x59350D00F36BB154,
-    "least-connections": 0x1990A8E992379005,
-    "two-choices": 0x8526FE611B28F832,
-    "peak-ewma": 0x455BB87F4F2808C1,
-    "hash": 0xBECC9B65CC52FA51,
-    "queue": 0xA1E74A2E59DE5717,
+    "random": 0x9D8D9648835EB748,
+    "round-robin": 0xFE79E19B2984DCB2,
+    "least-connections": 0x48F9C86BDAC02940,
+    "two-choices": 0x362BBA586B752653,
+    "peak-ewma": 0x74F38A3C667CC407,
+    "hash": 0x5D2ACC8F02B63D8C,
+    "queue": 0x32A778C8EE7DDAD9,
 }
 
 

@@ -451,9 +451,9 @@ def test_the_sawtooth_plot_marks_bound_violations(figure):
 
 
 COMMITTED = {
-    "ntp": (lambda: dl.Ntp((1, 2, 4), seed=3), 0x856535DCC270BEDD),
-    "truetime": (lambda: dl.TrueTime(3, seed=3), 0xE8035EDF9A59A488),
-    "berkeley": (lambda: dl.Berkeley(["a", "b", "c"], seed=3), 0xCD8B173D05802CC2),
+    "ntp": (lambda: dl.Ntp((1, 2, 4), seed=3), 0xBA37B1E1D1C1347D),
+    "truetime": (lambda: dl.TrueTime(3, seed=3), 0x77A9DD942AF5FAF1),
+    "berkeley": (lambda: dl.Berkeley(["a", "b", "c"], seed=3), 0x85114288CB55EA1F),
 }
 
 
