@@ -19,13 +19,14 @@ impl<P: Protocol> Core<P> {
     #[inline(always)] // a call would copy the message
     pub(super) fn post_letter(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
         let transfer = self.links.network.interface.map_or(0, |rate| transfer_time(transit.size, rate));
-        let (node, due) = (transit.to, transit.passing.first);
+        let (node, first) = (transit.to, transit.passing.first);
+        let due = first.max(self.now); // the first byte of a relayed message has left before its handler ran
         let slot = self.inboxes.letters.add(Letter { input: Input::Message(sender, msg), transit, transfer });
         self.inboxes.cover(node.index() + 1);
         let inbox = &mut self.inboxes.of_nodes[node.index()];
         inbox.travelling.push(Reverse(Travelling { due, number, slot }));
         inbox.overtaking += u32::from(transfer == 0);
-        let whole = due.saturating_add(transfer);
+        let whole = first.saturating_add(transfer).max(due);
         match inbox.lookahead {
             Some(_) if !inbox.jobs.is_empty() => {} // it waits for those, which have an alarm
             lookahead => self.set_alarm(node, (whole.saturating_add(lookahead.unwrap_or(0)), number)),
@@ -91,7 +92,8 @@ impl<P: Protocol> World<P> {
         {
             if inbox.overtaking == 0 {
                 let free_at = self.nodes[node.index()].machine.interface.receives_until;
-                due = due.max(free_at).saturating_add(self.core.inboxes.letters.get(slot).transfer);
+                let Letter { transit, transfer, .. } = self.core.inboxes.letters.get(slot);
+                due = due.max(transit.passing.first.max(free_at).saturating_add(*transfer));
             }
             let arrival = (due.saturating_add(inbox.lookahead.unwrap_or(0)), number);
             next = Some(next.map_or(arrival, |end| end.min(arrival)));
@@ -125,7 +127,7 @@ impl<P: Protocol> World<P> {
                 let interface = &mut self.nodes[node.index()].machine.interface;
                 (transit.passing, transit.stage) =
                     (interface.receive(transit.passing, *transfer), Stage::Whole);
-                next.due = transit.passing.last;
+                next.due = next.due.max(transit.passing.last);
                 if next.moment() > until || inbox.travelling.peek().is_some_and(|other| other.0 < next) {
                     inbox.travelling.push(Reverse(next));
                     inbox.overtaking += 1;
