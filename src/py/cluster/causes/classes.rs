@@ -50,9 +50,9 @@ impl Shared {
         if let Some(known) = self.converted.lock().get(&set) {
             return Ok(known.bind(py).clone());
         }
+        room::require((1 + self.causes.members_of(set).count()) * CONTAINER_BYTES, TASK)?;
         let members = self.causes.members_of(set);
-        room::require((1 + members.len()) * CONTAINER_BYTES, TASK)?;
-        let converted = PyFrozenSet::new(py, members.iter().map(|member| self.name_of(member.owner)))?;
+        let converted = PyFrozenSet::new(py, members.map(|member| self.name_of(member.owner)))?;
         self.converted.lock().insert(set, converted.clone().unbind());
         Ok(converted)
     }

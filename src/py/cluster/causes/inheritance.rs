@@ -9,8 +9,8 @@ use super::kinds::{self, DISK_WORK, DOWN, FREEZE, HOLDER, UNATTRIBUTED, UNNAMED}
 use super::lists::{List, Table, Text};
 use super::reader::Nodes;
 use super::{
-    Arrival, Causes, Member, Message, NO_OWNERS, NO_PART, Owner, OwnerId, OwnerSet, Scope, ScopeId, SetId,
-    Step, UNKNOWN_OWNERS,
+    Arrival, Causes, Member, Message, NO_OWNERS, NO_PART, Owner, OwnerId, OwnerSet, Remainder, Scope,
+    ScopeId, SetId, Step, UNKNOWN_OWNERS,
 };
 
 /// Smaller names of work are the numbers of operations.
@@ -19,6 +19,9 @@ const FIRST_NAME: u64 = 1 << 63;
 /// The visits of a set that are recorded for each of its members. Later ones are recorded once for the set, since
 /// each of the responses to a batch is a step that serves the whole batch.
 const MAX_OWN_VISITS: u32 = 16;
+
+/// The most members of a set whose unanswered ones are copied for a timer. That of a larger set is a [`Remainder`].
+const MAX_COPIED_MEMBERS: usize = 64;
 
 /// The number of steps between checks for Ctrl-C.
 const POLL_STEPS: u32 = 64;
@@ -314,8 +317,11 @@ impl<'a> Inheritance<'a> {
                 let call = self.owner_id(self.source.nodes.part_of(record.node), number)?;
                 let causes = &mut self.causes;
                 causes.owners[call].callers = owners;
-                for caller in causes.members.slice(&causes.sets[owners].members) {
-                    causes.owners[caller.owner].calls.push(call)?;
+                for index in causes.sets[owners].members.clone() {
+                    let caller = causes.members[index].owner;
+                    if causes.remains_in(owners, caller) {
+                        causes.owners[caller].calls.push(call)?;
+                    }
                 }
                 Some(call)
             }
@@ -378,12 +384,30 @@ impl<'a> Inheritance<'a> {
 
     /// Returns the operations of a set that have no response yet.
     fn unanswered(&mut self, set: SetId) -> PyResult<SetId> {
-        let (all, mut open) = (self.causes.members_of(set), List::default());
-        for member in all.iter().filter(|member| self.causes.owners[member.owner].end.is_none()) {
-            open.push(*member)?;
+        let (causes, mut open) = (&self.causes, List::default());
+        let (count, is_partial) = (causes.sets[set].members.len(), causes.sets[set].is_partial);
+        if count > MAX_COPIED_MEMBERS {
+            return self.remainder(causes.whole(set));
         }
-        let is_partial = self.causes.sets[set].is_partial;
-        if open.len() == all.len() { Ok(set) } else { self.new_set(Members { list: open, is_partial }) }
+        for member in causes.members_of(set).filter(|member| causes.owners[member.owner].end.is_none()) {
+            open.push(member)?;
+        }
+        if open.len() == count { Ok(set) } else { self.new_set(Members { list: open, is_partial }) }
+    }
+
+    /// Like [`Self::unanswered`], without a copy of the members.
+    fn remainder(&mut self, whole: SetId) -> PyResult<SetId> {
+        let causes = &mut self.causes;
+        let set = &mut causes.sets[whole];
+        let unknown = causes.members.slice(&(set.members.start + set.answered..set.members.end));
+        let answered = unknown.iter().take_while(|member| causes.owners[member.owner].end.is_some()).count();
+        set.answered += answered as u32;
+        let (members, is_partial) = (set.members.clone(), set.is_partial);
+        if answered == unknown.len() {
+            return self.new_set(Members { is_partial, ..Members::default() });
+        }
+        let remainder = Some(Remainder { whole, from: causes.scopes.end() });
+        causes.sets.push(OwnerSet { members, is_partial, remainder, ..OwnerSet::default() })
     }
 
     /// Makes a scope the latest of its operations, in its lane and anywhere.
@@ -393,6 +417,8 @@ impl<'a> Inheritance<'a> {
         if matches!(owners, NO_OWNERS | UNKNOWN_OWNERS) || reason == Some(HOLDER) {
             return Ok(());
         }
+        // A remainder also visits the answered operations of its set. Their paths have ended before.
+        let owners = causes.whole(owners);
         let (set, lane) = (&mut causes.sets[owners], causes.steps[step].lane);
         set.visits += 1;
         if set.visits > MAX_OWN_VISITS {
@@ -421,7 +447,7 @@ impl<'a> Inheritance<'a> {
     fn add_as_left(&self, members: &mut Members, owner: OwnerId, lane: NodeId) -> PyResult<()> {
         let causes = &self.causes;
         members.is_partial |= causes.may_have_earlier_steps(owner);
-        let callers = causes.members_of(causes.owners[owner].callers).iter().map(|member| member.owner);
+        let callers = causes.members_of(causes.owners[owner].callers).map(|member| member.owner);
         for owner in std::iter::once(owner).chain(callers) {
             let left =
                 self.visit(owner, lane).or_else(|| causes.latest(owner)).or(causes.owners[owner].begin);
@@ -564,7 +590,7 @@ impl<'a> Inheritance<'a> {
             return self.add_members(members, owners, parked);
         }
         members.is_partial |= causes.sets[owners].is_partial;
-        for &Member { owner, .. } in causes.members_of(owners) {
+        for Member { owner, .. } in causes.members_of(owners) {
             members.list.push(Member { owner, since: self.followed(owner, parked, step.lane) })?;
         }
         Ok(())
@@ -592,7 +618,7 @@ impl<'a> Inheritance<'a> {
             members.list.push(Member { owner, since: end })?;
         } else {
             causes.owners[owner].end.get_or_insert(end);
-            for &Member { owner: caller, .. } in causes.members_of(causes.owners[owner].callers) {
+            for Member { owner: caller, .. } in causes.members_of(causes.owners[owner].callers) {
                 if causes.serves(end, caller) {
                     members.list.push(Member { owner: caller, since: end })?;
                 }

@@ -153,10 +153,23 @@ struct OwnerSet {
     members: Range<u32>,
     /// Whether earlier steps could add operations to it.
     is_partial: bool,
+    /// Set if it has only those of the `members` that had no response at some time.
+    remainder: Option<Remainder>,
     /// The number of scopes that have served it.
     visits: u32,
     /// The latest of those, once it is shared.
     latest: Option<ScopeId>,
+    /// The number of its first members that are known to have a response.
+    answered: u32,
+}
+
+/// The part of a large set that a timer serves. Copies would be quadratic for a batch that arms a timer for each member.
+#[derive(Clone, Copy)]
+struct Remainder {
+    /// The set with all members, which records the visits.
+    whole: SetId,
+    /// The operations with a response before this scope are left out.
+    from: ScopeId,
 }
 
 /// A message that was sent to `peer`, or dropped. `label` is its kind, or the reason of the drop.
@@ -224,13 +237,26 @@ impl Causes {
         self.step_of(scope).scopes.start
     }
 
-    fn members_of(&self, set: SetId) -> &[Member] {
-        self.members.slice(&self.sets[set].members)
+    fn members_of(&self, set: SetId) -> impl Iterator<Item = Member> {
+        let listed = self.members.slice(&self.sets[set].members).iter().copied();
+        listed.filter(move |member| self.remains_in(set, member.owner))
+    }
+
+    /// Returns `false` if a set leaves out one of its listed operations.
+    fn remains_in(&self, set: SetId, owner: OwnerId) -> bool {
+        let remainder = self.sets[set].remainder;
+        remainder.is_none_or(|remainder| self.owners[owner].end.is_none_or(|end| end >= remainder.from))
+    }
+
+    /// Returns the set of which a set is a remainder, or else that set itself.
+    fn whole(&self, set: SetId) -> SetId {
+        self.sets[set].remainder.map_or(set, |remainder| remainder.whole)
     }
 
     fn member(&self, set: SetId, owner: OwnerId) -> Option<Member> {
-        let members = self.members_of(set);
-        members.binary_search_by_key(&owner, |member| member.owner).ok().map(|index| members[index])
+        let listed = self.members.slice(&self.sets[set].members);
+        let index = listed.binary_search_by_key(&owner, |member| member.owner).ok()?;
+        self.remains_in(set, owner).then(|| listed[index])
     }
 
     fn serves(&self, scope: ScopeId, owner: OwnerId) -> bool {

@@ -98,7 +98,7 @@ impl Causes {
         // Parallel calls of one operation may wait for each other, so the work before must also serve the call that
         // goes on.
         let calls = self.members_of(if matches!(reason, QUEUE | LOCK) { owners } else { NO_OWNERS });
-        let calls = calls.iter().map(|call| call.owner);
+        let calls = calls.map(|call| call.owner);
         let calls = calls.filter(|call| self.member(self.owners[*call].callers, owner).is_some());
         let waiting: Vec<OwnerId> = calls.chain([owner]).collect();
         let serves_all = |scope| waiting.iter().all(|owner| self.serves(scope, *owner));

@@ -79,6 +79,38 @@ def test_the_path_in_a_batch_costs_as_much_as_the_batch():
     assert work[1] < 9 * work[0]
 
 
+class Staggered(Batcher):
+    """Responds to each operation of a batch after a timer of its own, which serves all that have no response yet."""
+
+    def on_timer(self, cx, timer):
+        if timer != "flush":
+            cx.reply(self.batch[timer])
+            return
+        cx.serving(self.batch, "batch")
+        for index in range(len(self.batch)):
+            cx.arm(index, 0.001 * (index + 1))
+
+
+def staggered(size):
+    log = dl.Cluster.of([Staggered()], hardware="ideal", trace="full")
+    load = log.workload(["n0"], rate=size + 10, arrivals="fixed", limit=size)
+    return log.run(), load
+
+
+def test_a_batch_with_a_timer_for_each_operation_costs_as_much_as_the_batch():
+    small, large = (causes_during(log, 0, log._view.now_ns, "paths").work for log, _ in map(staggered, (200, 1_600)))
+    assert large < 9 * small
+
+
+@pytest.mark.parametrize("size", [40, 200], ids=["copied", "shared"])
+def test_the_timer_of_a_batch_serves_the_operations_without_a_response(size):
+    log, _ = staggered(size)
+    causes = causes_during(log, 0, log._view.now_ns, "paths")
+    for number in range(size):
+        assert causes.last_of(("", number)).owners == {("", later) for later in range(number, size)}
+    assert dl.Op(log, size - 2).path().by_kind()["timer"] == pytest.approx(0.001 * (size - 1))
+
+
 def test_an_operation_of_a_large_batch_without_a_response_was_last_served_by_the_last_release():
     class Forgetful(Batcher):
         def on_timer(self, cx, timer):
