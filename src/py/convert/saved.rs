@@ -53,6 +53,13 @@ pub fn load_body<T: DeserializeOwned>(kind: &str, saved: &[u8], body: &[u8]) -> 
     }
 }
 
+/// Fails unless the tables that are rebuilt from a body fit into memory, since a small file can describe large ones.
+///
+/// `Outline` has only the fields that give their size. If it cannot be read, loading reports the reason.
+pub fn require_tables<Outline: DeserializeOwned>(body: &[u8], bytes: fn(Outline) -> usize) -> PyResult<()> {
+    distlab_data::read(body).map_or(Ok(()), |outline| room::require(bytes(outline), LOADING))
+}
+
 /// Returns the decompressed body of the output of [`save`].
 #[pyfunction(name = "saved_body")]
 pub fn body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {

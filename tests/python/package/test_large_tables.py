@@ -10,7 +10,7 @@ from support.platforms import about
 pytestmark = [about("resource.prlimit"), pytest.mark.thorough]  # only Linux enforces these limits
 
 PROGRAM = """
-import os, resource, sys, traceback, warnings
+import os, pickle, resource, sys, traceback, warnings
 import numpy as np, distlab as dl
 from distlab import hashing, memory
 from distlab.memory import paging
@@ -24,7 +24,24 @@ def forks(cluster, **options):
     cluster.run_for("10s")
     return [cluster.fork() for _ in range(100_000)]
 
+def after(requests, cluster):
+    cluster.workload(rate=requests, limit=requests, start="1s")
+    return cluster.run(until="2.1s")
+
+def pickled_workloads(count, keys):
+    raft = dl.Raft(3)
+    for _ in range(count):
+        raft.workload(keys=dl.Zipf(keys))
+    return pickle.dumps(raft)
+
+def concurrent_writes():
+    writes = [(f"p{n}", "write", "x", n % 20, None, "ok", 0, 1) for n in range(40)]
+    return dl.History.from_ops(writes + [("r", "read", "x", None, n % 21, "ok", 0.01 * n, 0.01 * n) for n in range(21)])
+
 def ending(code):
+    # The part before an arrow runs without the limit, and makes the input of the rest.
+    *setup, code = code.split(" -> ")
+    given = eval(setup[0]) if setup else None
     limit = int(open("/proc/self/statm").read().split()[0]) * resource.getpagesize() + (80 << 20)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0)), resource.setrlimit(resource.RLIMIT_AS, (limit, limit))
     try:
@@ -89,6 +106,13 @@ REFUSED = {
         "hashing.dynamo_loads(1, nodes=1000, tokens=20_000)",
         "hashing.movement_plan(hashing.HashRing(3), hashing.HashRing(4), keys=pages)",
     ],
+    "pickles": [
+        "pickle.dumps(hashing.Maglev(2, size=33_554_393)) -> pickle.loads(given)",
+        "pickle.dumps(hashing.HashRing(100, vnodes=15_000)) -> pickle.loads(given)",
+        "pickle.dumps(hashing.MerkleTree(leaves=2**23)) -> pickle.loads(given)",
+        "pickled_workloads(20, 1_000_000) -> pickle.loads(given)",
+    ],
+    "first fork": ["after(400_000, dl.LoadBalancer(2, work='9s', hardware='ideal')) -> given.fork()"],
     "clusters": [
         "dl.Raft(3).workload(keys=dl.Zipf(10_000_000))",
         "dl.Raft(3).workload(clients=15_000)",
@@ -101,6 +125,9 @@ REFUSED = {
 }
 
 WORKING = [
+    "after(150_000, dl.Chain(3, hardware='ideal')) -> given.fork()",
+    "pickled_workloads(2, 1_000_000) -> pickle.loads(given)",
+    "pickle.dumps((hashing.HashRing(100), hashing.Maglev(9), hashing.MerkleTree())) -> pickle.loads(given)",
     "paging.simulate(pages, 100)",
     "paging.simulate(few, 4_000_000)",
     "paging.miss_ratio_curve(few)",
@@ -124,3 +151,8 @@ def test_a_table_that_does_not_fit_is_refused(area):
 
 def test_a_large_argument_works_if_its_tables_are_small():
     assert endings(WORKING) == dict.fromkeys(WORKING, "works")
+
+
+def test_a_search_of_a_checker_ends_at_the_free_memory():
+    case = "print(concurrent_writes().check(time_limit=600).ok, end=' ')"
+    assert endings([case]) == {case: "None works"}

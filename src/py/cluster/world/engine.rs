@@ -159,7 +159,8 @@ impl Engine {
         let owner = Owner::of_fork(self.owner.bind(py))?;
         let _scope = owner.get().enter();
         let engine = Self::new(copy(&inner)?, inner.env.copy(py)?, inner.calls_out, owner);
-        inner.memory.copied = room::resident_bytes(py)?.saturating_sub(resident);
+        let Inner { memory, world, .. } = &mut *inner;
+        memory.record_copy(world, room::resident_bytes(py)?.saturating_sub(resident));
         engine.inner.lock().memory.inherit(&inner.memory);
         Ok(engine)
     }

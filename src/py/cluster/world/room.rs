@@ -30,6 +30,12 @@ const MAX_RESERVED_EVENTS: u64 = 1 << 13;
 const COPY_BYTES: usize = 32 << 10;
 const COPY_BYTES_PER_NODE: usize = 2 << 10;
 
+/// The bytes that a clone copies for an operation in a node's queue.
+const BYTES_PER_OPEN_OPERATION: u64 = 500;
+
+/// Built-in nodes share their logs and stores with a clone. Their other tables are at most this part of their growth.
+const UNSHARED_SHARE: u64 = 4;
+
 /// The fewest events in a slice.
 pub const MIN_SLICE: u64 = 16;
 
@@ -48,7 +54,9 @@ pub struct MemoryWatch {
     /// The bytes by which the process has grown while this world was loaded or ran.
     pub grown: u64,
     /// The bytes by which the process has grown during the last clone of this world.
-    pub copied: usize,
+    copied: usize,
+    /// The result of [`Self::unshared_growth`] at that time.
+    growth_at_copy: u64,
     /// If memory is short: the number of events for which large collections have room.
     reserved_events: Option<u64>,
     is_stopped: bool,
@@ -112,15 +120,31 @@ impl MemoryWatch {
 
     /// Takes over the measurements of the world that this one is a clone of.
     pub fn inherit(&mut self, original: &Self) {
-        (self.grown, self.copied) = (original.grown, original.copied);
+        (self.grown, self.copied, self.growth_at_copy) =
+            (original.grown, original.copied, original.growth_at_copy);
+    }
+
+    /// Records the bytes that a clone of the world has taken.
+    pub fn record_copy(&mut self, world: &World<Actor>, bytes: usize) {
+        (self.copied, self.growth_at_copy) = (bytes, self.unshared_growth(world));
+    }
+
+    /// Returns the part of the world's growth that a clone may have to copy.
+    fn unshared_growth(&self, world: &World<Actor>) -> u64 {
+        if world.nodes().iter().any(|node| node.spawned().calls_out()) {
+            return self.grown;
+        }
+        let open = (world.history().len() as u64).saturating_sub(world.history().answered());
+        self.grown.min(self.grown / UNSHARED_SHARE + BYTES_PER_OPEN_OPERATION * open)
     }
 
     /// Fails unless a clone of the world fits into memory.
     pub fn require_copy(&self, py: Python<'_>, world: &World<Actor>) -> PyResult<()> {
-        // The states of nodes do not know their sizes, so the last clone stands in for them. Once memory has run out,
-        // the whole process must fit again.
+        // The states of nodes do not know their sizes, so the last clone and the growth since stand in for them.
+        // Once memory has run out, the whole process must fit again.
+        let measured = self.copied + self.unshared_growth(world).saturating_sub(self.growth_at_copy) as usize;
         let known = world.copied_bytes() + COPY_BYTES + COPY_BYTES_PER_NODE * world.nodes().len();
-        let bytes = if self.is_stopped { room::resident_bytes(py)? } else { known.max(self.copied) };
+        let bytes = if self.is_stopped { room::resident_bytes(py)? } else { known.max(measured) };
         room::require(bytes, "forking")
     }
 }
