@@ -459,6 +459,10 @@ class HashRing(Placement):
         fits(4 * copies * key_count((kind, data, width)), "n", copies)
         return self._native.preference_lists((kind, data, width), copies, flag(racks, "racks"))
 
+    def __len__(self) -> int:
+        # Each preference list asks, so the names are not converted.
+        return self._native.node_count() if self._is_native else super().__len__()
+
     def _copies(self, n: int) -> int:
         return whole(n, "n", 1, len(self))
 

@@ -44,6 +44,29 @@ pub struct HashRing {
     servers: Servers,
     tokens: Vec<Vec<u128>>,
     points: Lookup,
+    members: Members,
+}
+
+/// The facts about the servers with tokens that each preference list needs.
+#[derive(Clone, Debug)]
+struct Members {
+    count: usize,
+    racks: usize,
+    /// The rack index of each server. Empty if there is only one rack.
+    rack_of: Vec<u32>,
+}
+
+impl Members {
+    fn new(servers: &Servers, tokens: &[Vec<u128>]) -> Self {
+        let on_ring = servers.all().iter().zip(tokens).filter(|(_, tokens)| !tokens.is_empty());
+        let mut racks: Vec<_> = on_ring.map(|(server, _)| server.rack.as_deref()).collect();
+        let count = racks.len();
+        racks.sort_unstable();
+        racks.dedup();
+        let rack = |server: &Server| racks.binary_search(&server.rack.as_deref()).unwrap_or(0) as u32;
+        let rack_of = if racks.len() > 1 { servers.all().iter().map(rack).collect() } else { Vec::new() };
+        Self { count, racks: racks.len(), rack_of }
+    }
 }
 
 /// The serialized form of a ring. The lookup table is rebuilt on loading.
@@ -148,7 +171,8 @@ impl HashRing {
             return Err(Invalid::new("vnodes", total, "at least one virtual node").into());
         }
         let points = Lookup::new(&settings, &servers, &tokens);
-        Ok(Self { settings, servers, tokens, points })
+        let members = Members::new(&servers, &tokens);
+        Ok(Self { settings, servers, tokens, points, members })
     }
 
     /// Returns the ring's settings.
@@ -264,22 +288,12 @@ impl HashRing {
 
     /// Prepares a [`Walk`] that computes preference lists of `count` servers.
     pub fn walk(&self, count: usize, racks_apart: bool) -> Result<Walk<'_>, Error> {
-        let max = self.tokens.iter().filter(|it| !it.is_empty()).count();
-        if count == 0 || count > max {
+        if count == 0 || count > self.members.count {
             let allowed = "from 1 to the number of nodes on the ring";
             return Err(Invalid::new("n", count, allowed).into());
         }
-        let on_ring = self.servers.all().iter().zip(&self.tokens).filter(|(_, tokens)| !tokens.is_empty());
-        let mut racks: Vec<_> = on_ring.map(|(it, _)| it.rack.as_deref()).collect();
-        racks.sort_unstable();
-        racks.dedup();
-        let rack = |it: &Server| racks.binary_search(&it.rack.as_deref()).unwrap_or(0) as u32;
-        let rack_of = if racks_apart && racks.len() > 1 {
-            self.servers.all().iter().map(rack).collect()
-        } else {
-            Vec::new()
-        };
-        Ok(Walk { owners: self.points.owners(), count, rack_of, racks: racks.len() })
+        let rack_of = if racks_apart { &self.members.rack_of[..] } else { &[] };
+        Ok(Walk { owners: self.points.owners(), count, rack_of, racks: self.members.racks })
     }
 
     /// Returns the last ring position that each virtual node owns, in clockwise order.
@@ -529,14 +543,14 @@ pub struct Walk<'a> {
     owners: &'a [u32],
     count: usize,
     /// The rack index of each server. Empty if racks are ignored.
-    rack_of: Vec<u32>,
+    rack_of: &'a [u32],
     racks: usize,
 }
 
 impl<'a> Walk<'a> {
     /// Prepares lists of `count` servers that ignore racks. `owners` must not be empty.
     pub(super) fn without_racks(owners: &'a [u32], count: usize) -> Self {
-        Self { owners, count, rack_of: Vec::new(), racks: 0 }
+        Self { owners, count, rack_of: &[], racks: 0 }
     }
 
     /// Returns the preference list that starts at the virtual node with index `slot`.

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab import hashing
+from distlab import _core, hashing
 from support.tiers import scaled
 
 
@@ -203,3 +203,9 @@ def test_a_stored_maglev_table_whose_servers_took_turns_as_listed_keeps_its_entr
     table = [0, 1, 1, 2, 0, 1, 0, 2, 0, 0, 1, 2, 2]
     assert stored.table.tolist() == pickle.loads(pickle.dumps(stored)).table.tolist() == table
     assert hashing.Maglev(stored.nodes, size=13).table.tolist() != table
+
+
+def test_a_preference_list_does_not_convert_the_names_of_all_servers(monkeypatch):
+    ring = hashing.HashRing(300)
+    monkeypatch.delattr(_core.Placement, "nodes")
+    assert len(ring.preference_list("key", 2)) == 2 and len(ring) == 300

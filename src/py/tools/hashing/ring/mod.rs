@@ -14,7 +14,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::hashing::deserialize;
+use crate::hashing::pickles;
 
 /// A one-dimensional numpy array.
 type Numbers<'py, T> = Bound<'py, PyArray1<T>>;
@@ -115,6 +115,11 @@ impl Placement {
     /// Returns the server names, in index order.
     fn nodes(&self) -> Vec<String> {
         self.snapshot().placement().servers().all().iter().map(|it| it.name.clone()).collect()
+    }
+
+    /// Returns the number of servers.
+    fn node_count(&self) -> usize {
+        self.snapshot().placement().servers().len()
     }
 
     /// Returns the weight of each server.
@@ -380,6 +385,6 @@ impl Placement {
     /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(bytes: &[u8]) -> PyResult<Self> {
-        deserialize("placement", bytes).map(Self::of)
+        pickles::placement(bytes).map(Self::of)
     }
 }
