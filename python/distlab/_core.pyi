@@ -794,7 +794,7 @@ class World:
         """Return the starts, roles and faults that the trace has recorded."""
 
     def trace(self, start: int = 0) -> TraceColumns:
-        """Return the trace, from the ``start``-th row that is still kept."""
+        """Return the trace, from the ``start``-th row that is still kept. A negative one counts from the end."""
 
     def payloads(self) -> Payloads | None:
         """Return the contents of the traced messages; None for hosts and real processes, which record none."""
@@ -887,8 +887,11 @@ class World:
     def load_columns(self, load: int) -> dict[str, Any]:
         """Return ``Load.columns`` of a workload, with ``kind`` as indices into the list ``kinds``."""
 
-    def history(self, start: int = 0, part: int | None = None) -> HistoryColumns:
-        """Return all columns of the operations from index ``start`` on."""
+    def history(self, start: int = 0, part: int | None = None, *, load: int | None = None) -> HistoryColumns:
+        """Return all columns of the operations from index ``start`` on.
+
+        With ``load``, those outside of that workload are only the transactions, and the first of each kind on each key.
+        """
 
     # Snapshots.
     def channels(self) -> dict[str, bool]:
@@ -1974,6 +1977,9 @@ class Placement:
 
     def nodes(self) -> list[str]:
         """Return the names of the servers, indexed by number."""
+
+    def node_count(self) -> int:
+        """Return the number of servers."""
 
     def weights(self) -> list[float]:
         """Return the weights of the servers."""

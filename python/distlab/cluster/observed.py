@@ -393,9 +393,12 @@ class Observed(ClusterInterface):
         """The history: all operations so far."""
         return self._with_run(History._of(self._raw_history(self._asked_before), spec=self._spec))
 
-    def _records(self) -> Mapping[str, Any]:
-        """Return the raw history. A system overrides this if an operation's entry depends on other operations."""
-        return self._raw_history()
+    def _records(self, load: int | None = None) -> Mapping[str, Any]:
+        """Return the raw history. For a workload, it may lack other operations, but not the keys that those use.
+
+        A system overrides this if an operation's entry depends on other operations.
+        """
+        return self._world.history(load=load)
 
     def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
         """Return the operations from number ``start`` on, as columns. A live cluster dates those of earlier runs."""
@@ -409,7 +412,7 @@ class Observed(ClusterInterface):
 
     def _load_history(self, load: int) -> History:
         """Return the operations of one workload. A system overrides this if its own history has more facts."""
-        raw = self._records()
+        raw = self._records(load)
         return self._alone(History._of(raw, raw["load"] == load, self._spec), raw, load)
 
     def _alone(self, history: History, raw: Mapping[str, Any], load: int) -> History:

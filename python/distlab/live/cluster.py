@@ -132,6 +132,9 @@ class LiveCluster(Refusals):
     def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
         return self._earlier_runs.dated(super()._raw_history(start), start)
 
+    def _records(self, load: int | None = None) -> Mapping[str, Any]:
+        return self._raw_history()  # the earlier operations are dated by their rows
+
     def _with_run(self, history: History, load: int | None = None) -> History:
         if not self._earlier_runs.is_complete:
             lacking = f"{self._folder.history_file} lacks operations of the folder's earlier runs"

@@ -372,7 +372,7 @@ class Transactions(Cluster):
         raw = self._records()
         return self._with_run(History._of(raw, np.arange(len(raw["kind"])) >= self._asked_before, self._spec))
 
-    def _records(self) -> Mapping[str, Any]:
+    def _records(self, load: int | None = None) -> Mapping[str, Any]:
         """Return the raw history, without the unknown writes that no committed transaction can have read yet.
 
         They make no difference to a checker.

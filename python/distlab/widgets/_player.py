@@ -13,7 +13,6 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
-from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster
 from ..cluster.replay.repeating import repetition
 from ..errors import ManualModeError, ParameterError, ParameterTypeError
@@ -736,23 +735,26 @@ class _FinishedPlayer(Player):
 
 def _recorded(cluster: Cluster, tables: Tables, end_ns: int | None, events: int) -> Recording:
     """Record a fork of a cluster up to a time or a number of events."""
-    trace = cluster._recorded("send times", accept=Gap.ANY)  # other messages start with the recording
     copy = cluster.fork()
-    if len(trace) > LONG_TRACE:  # the recording would read it once more, only to clear it
+    if len(cluster._view.trace_from(-LONG_TRACE - 1)["kind"]) > LONG_TRACE:  # the recording would read and clear it
         copy.set_trace("full", clear=True)
-    recording = Recording(copy, tables, _sent_ns(cluster, trace.columns))
+    recording = Recording(copy, tables, _sent_ns(cluster))
     recording.begin(False)
     recording.run(end_ns, events)
     return recording
 
 
-def _sent_ns(cluster: Cluster, columns: Mapping[str, Any]) -> dict[int, int]:
+def _sent_ns(cluster: Cluster) -> dict[int, int]:
     """Return the send times of the messages in flight, by id, for those that are in the cluster's trace."""
-    waiting = [row["id"] for row in cluster._view.pending() if row["src"] is not None]
-    codes = [columns["kinds"].index(it) for it in ("send", "duplicate")]
-    chosen = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.asarray(waiting, np.uint64))
-    times_ns = (round(time * units.SECOND) for time in columns["time"][chosen].tolist())
-    return dict(zip(columns["id"][chosen].tolist(), times_ns, strict=True))
+    waiting = np.array([row["id"] for row in cluster._view.pending() if row["src"] is not None], np.uint64)
+    count = LONG_TRACE
+    while True:  # most of them were sent in the last rows
+        columns = cluster._view.trace_from(-count)
+        is_send = np.isin(columns["kind"], [columns["kinds"].index(kind) for kind in ("send", "duplicate")])
+        chosen = is_send & np.isin(columns["id"], waiting)
+        if len(chosen) < count or np.isin(waiting, columns["id"][chosen]).all():
+            return dict(zip(columns["id"][chosen].tolist(), columns["time_ns"][chosen].tolist(), strict=True))
+        count *= 8
 
 
 __all__ = ["Player", "player"]

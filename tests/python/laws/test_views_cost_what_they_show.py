@@ -7,10 +7,11 @@ import matplotlib.pyplot as plt
 import pytest
 
 import distlab as dl
+from distlab._core import World
 from distlab.cluster.nodes.portrait import LOG_TAIL
 from distlab.cluster.observed import Observed
 from distlab.plot.common._records import TextColumn
-from distlab.widgets import _encode
+from distlab.widgets import _encode, _player
 from support import pictures
 from support.pictures import needs_node
 
@@ -129,6 +130,28 @@ def traced():
     raft.workload(4, rate=300)
     raft.at("0.5s").crash("n0", duration="1s").at("0.6s").pause("n1", duration="0.1s")
     return raft.run(until="2s")
+
+
+def test_a_player_reads_only_the_end_of_a_long_trace(monkeypatch):
+    def counted(*arguments, read=World.trace):
+        sizes.append(len((found := read(*arguments))["kind"]))
+        return found
+
+    raft, sizes = dl.Raft(3, seed=1, trace="full"), []
+    raft.workload(8, rate=2_000)
+    rows = len(raft.run(until="5s").trace)
+    monkeypatch.setattr(World, "trace", counted)
+    dl.player(raft, events=10)
+    assert 0 < sum(sizes) < rows / 3
+
+
+def test_a_player_knows_the_send_time_of_an_old_message(monkeypatch):
+    raft = dl.Raft(3, seed=1, trace="full").run(until="1s")
+    follower = next(node for node in raft.nodes if node != raft.leader)
+    raft.degrade_link(raft.leader, follower, delay="10s").run(until="3s")
+    expected = _player._sent_ns(raft)
+    monkeypatch.setattr(_player, "LONG_TRACE", 4)
+    assert _player._sent_ns(raft) == expected and min(expected.values()) < 1.1e9
 
 
 @pytest.mark.parametrize("view", [dl.plot.spacetime, dl.spacetime])

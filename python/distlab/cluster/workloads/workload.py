@@ -624,7 +624,8 @@ class Load(PickledByKey):
             kinds, groups = np.unique(self._kinds_of(), return_inverse=True)
             names = kinds.tolist()
         else:
-            nodes, groups = np.unique(self._own(self._cluster._world.outcomes())["node"], return_inverse=True)
+            own = self._cluster._world.outcomes(self._earlier, load=self.number)
+            nodes, groups = np.unique(own["node"], return_inverse=True)
             names = list(map(self._cluster._world.names.__getitem__, nodes.tolist()))
         if what == "region":
             regions = list(map(self._region_of, names))

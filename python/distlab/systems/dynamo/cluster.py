@@ -606,7 +606,7 @@ class Dynamo(ClientCluster):
         raw = self._records()
         return self._with_run(History._of(raw, self._client_operations(raw), self._spec))
 
-    def _records(self) -> Mapping[str, Any]:
+    def _records(self, load: int | None = None) -> Mapping[str, Any]:
         """Return the raw history, in which each write lists all values that it replaced directly."""
         raw, config = self._raw_history(), self._client_config
         reply_of = None if config["versions"] == "dotted" else self._reply_of

@@ -139,8 +139,9 @@ class PartWorld:
     def select_outcomes(self, window: tuple[int, int | None], nodes: Sequence[int] | None = None) -> dict[str, Any]:
         return self._with_local_loads(self._whole.select_outcomes(window, nodes, self._index))
 
-    def history(self, start: int = 0) -> dict[str, Any]:
-        return self._with_local_loads(self._whole.history(start, self._index))
+    def history(self, start: int = 0, *, load: int | None = None) -> dict[str, Any]:
+        number = None if load is None else self.load_numbers()[load]
+        return self._with_local_loads(self._whole.history(start, self._index, load=number))
 
     def op_count(self) -> int:
         return int(self._whole.op_count(self._index))

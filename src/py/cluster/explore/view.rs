@@ -167,7 +167,7 @@ impl PyView {
                 )
             };
             let recorded = current.view.history().ok_or_else(missing)?;
-            let columns = history(py, &current.env.names, &recorded, 0)?;
+            let columns = history(py, &current.env.names, &recorded, 0, None)?;
             let class =
                 py.import(intern!(py, "distlab.checkers.history"))?.getattr(intern!(py, "History"))?;
             class.call_method1("_of", (columns,))

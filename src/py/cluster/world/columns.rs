@@ -13,6 +13,7 @@ use numpy::PyArray1;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
+use rustc_hash::FxHashSet;
 
 use super::engine::Inner;
 use super::loads::Operations;
@@ -29,13 +30,15 @@ fn index(node: NodeId) -> i32 {
     if node == NO_NODE { -1 } else { node.0 as i32 }
 }
 
-/// Returns the trace as columns, skipping the first `start` rows that it still holds.
+/// Returns the trace as columns, skipping the first `start` rows that it still holds. A negative `start`
+/// counts from the end.
 pub fn trace<'py>(
     py: Python<'py>,
     names: &Names,
     trace: &Trace,
-    start: usize,
+    start: isize,
 ) -> PyResult<Bound<'py, PyDict>> {
+    let start = usize::try_from(start).unwrap_or_else(|_| trace.rows().len().saturating_add_signed(start));
     room::require(size_of::<Row>() * trace.rows().len().saturating_sub(start), "reading the trace")?;
     let columns = PyDict::new(py);
     let rows = || trace.rows().skip(start);
@@ -249,19 +252,35 @@ pub fn load_columns<'py>(py: Python<'py>, ops: &Operations<'_>) -> PyResult<Boun
     Ok(columns)
 }
 
-/// Returns all columns of the history from index `start` on.
+/// Returns the indices of a workload's operations, and of enough others to tell which keys those use in which way.
+fn rows_of_load(history: &History<Actor>, start: usize, load: u32) -> Vec<usize> {
+    let mut seen = FxHashSet::default();
+    let mut is_new_access = |op: &OpRef<'_, Actor>| {
+        let Operation { kind, key, reads, .. } = op.describe();
+        kind == "txn" || seen.insert((kind, key, reads))
+    };
+    let ops = (start..).zip(history.iter_from(start));
+    ops.filter(|(_, op)| op.load == load || is_new_access(op)).map(|(index, _)| index).collect()
+}
+
+/// Returns all columns of the history from index `start` on. With a `load`, it has only the [`rows_of_load`].
 pub fn history<'py>(
     py: Python<'py>,
     names: &Names,
     history: &History<Actor>,
     start: usize,
+    load: Option<u32>,
 ) -> PyResult<Bound<'py, PyDict>> {
     let _task = Task::begin("reading the history", HISTORY_BYTES.saturating_mul(history.len()))?;
-    let ops = || history.iter_from(start);
+    let rows =
+        load.map_or_else(|| (start..history.len()).collect(), |load| rows_of_load(history, start, load));
+    let ops = || rows.iter().map(|&row| history.at(row));
     let (mut processes, mut kinds) = (Interner { of: SortedMap::new() }, Interner { of: SortedMap::new() });
     let positions = history.positions();
-    let process: Vec<_> =
-        history.processes(&positions).iter().map(|it| i64::from(processes.number(it))).skip(start).collect();
+    let process: Vec<_> = {
+        let all: Vec<_> = history.processes(&positions).iter().map(|lane| processes.number(lane)).collect();
+        rows.iter().map(|&row| i64::from(all[row])).collect()
+    };
     let (mut kind, mut reads, mut stamps) = (Vec::new(), Vec::new(), Vec::new());
     let (mut key, mut argument, mut result) = (Vec::new(), Vec::new(), Vec::new());
     for op in ops() {
@@ -274,16 +293,16 @@ pub fn history<'py>(
         argument.push(its_argument);
         result.push(its_result);
     }
-    let columns = outcomes_of(py, history.iter_from(start), history.len().saturating_sub(start))?;
+    let columns = outcomes_of(py, ops(), rows.len())?;
     columns.set_item("process", PyArray1::from_vec(py, process))?;
     for (name, number) in [("called_event", 0), ("replied_event", 1)] {
         let events = ops().map(|it| [it.events.0, it.events.1][number]).collect();
         columns.set_item(name, PyArray1::from_vec(py, events))?;
     }
-    let positions = &positions[start.min(positions.len())..];
-    let called = positions.iter().map(|it| i64::from(it.called)).collect();
+    let positions = || rows.iter().map(|&row| positions[row]);
+    let called = positions().map(|it| i64::from(it.called)).collect();
     columns.set_item("called_index", PyArray1::from_vec(py, called))?;
-    let replied = positions.iter().map(|it| it.answered.map_or(-1, i64::from)).collect();
+    let replied = positions().map(|it| it.answered.map_or(-1, i64::from)).collect();
     columns.set_item("replied_index", PyArray1::from_vec(py, replied))?;
     columns.set_item("reads", PyArray1::from_vec(py, reads))?;
     columns.set_item("stamp", PyArray1::from_vec(py, stamps))?;

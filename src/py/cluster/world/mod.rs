@@ -760,16 +760,17 @@ impl PyWorld {
         inner.world.fingerprint_of(&nodes).map_err(|error| from_engine(py, &error, &inner.env.names))
     }
 
-    #[pyo3(signature = (start = 0, part = None))]
+    #[pyo3(signature = (start = 0, part = None, *, load = None))]
     fn history<'py>(
         &self,
         py: Python<'py>,
         start: usize,
         part: Option<usize>,
+        load: Option<u32>,
     ) -> PyResult<Bound<'py, PyDict>> {
         let inner = self.0.open()?;
         let (names, history) = inner.scope(part)?;
-        columns::history(py, names, history, start)
+        columns::history(py, names, history, start, load)
     }
 
     #[pyo3(signature = (start = 0, part = None, *, end = None, load = None))]
@@ -870,7 +871,7 @@ impl PyWorld {
     }
 
     #[pyo3(signature = (start = 0))]
-    fn trace<'py>(&self, py: Python<'py>, start: usize) -> PyResult<Bound<'py, PyDict>> {
+    fn trace<'py>(&self, py: Python<'py>, start: isize) -> PyResult<Bound<'py, PyDict>> {
         self.0.fetch_activity(py)?;
         let inner = self.0.open()?;
         columns::trace(py, &inner.env.names, inner.world.trace(), start)

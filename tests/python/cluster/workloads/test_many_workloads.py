@@ -45,6 +45,22 @@ def test_the_outcomes_of_a_workload_are_its_rows_among_all(count):
             np.testing.assert_equal(own, {name: column[whole["load"] == number] for name, column in whole.items()})
 
 
+def test_the_history_of_a_workload_converts_few_other_operations(monkeypatch):
+    def counted(*arguments, read=World.history, **options):
+        sizes.append(len((found := read(*arguments, **options))["kind"]))
+        return found
+
+    raft, sizes = dl.Raft(3, seed=1), []
+    raft.workload(rate=1_000, keys=5, limit=2_000)
+    load = raft.workload(rate=100, keys=5, start="1s", limit=30)
+    whole = raft.run(until="3s")._world.history()
+    monkeypatch.setattr(World, "history", counted)
+    history = load.history
+    assert list(history) == list(dl.History._of(whole, whole["load"] == load.number))
+    assert "other workloads" in history._facts.unknown_start
+    assert sizes == [30 + 2 * 5]
+
+
 def test_each_part_numbers_its_own_workloads():
     system = dl.System({"a": dl.LoadBalancer(2), "b": dl.LoadBalancer(2)}, seed=1)
     loads = [system[part].workload(rate=10, limit=limit) for limit, part in enumerate("abbaba", 1)]
