@@ -118,6 +118,8 @@ bench: $(CORE) .venv/extra-dev servers wheel browser-site ## run all benchmarks;
 	$(BIN)/python -m pip install --quiet --no-deps --upgrade --target .venv/measured dist/*.whl
 	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
+	PYTHONPATH=.venv/measured $(BIN)/python benches/costs.py
+	PYTHONPATH=.venv/measured $(BIN)/python benches/resharding.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/pictures.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/joined.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/steady_state.py

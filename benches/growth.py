@@ -230,6 +230,13 @@ def overloaded(priorities: int = 1, **fixed: Any) -> Entry:
     return Entry(run, ("operations",), {"operations": {"operations": 10_000}})
 
 
+def late_clients(size: Size, options: dict[str, Any]) -> dl.Cluster:
+    """Start clients of a pool that has a long history."""
+    pool = loaded(dl.LoadBalancer(size.nodes, work="1ms", **options), size, 4)
+    pool.workload(size.clients, limit=size.clients)
+    return pool.run()
+
+
 HEDGED = {"retry": dl.Retry(hedge="5ms", tries=2), "timeout": "1000s", "cancel_hedges": True}
 TIMERS = ("operations", "nodes", "faults")
 LOAD = ("clients", "contention")
@@ -268,6 +275,7 @@ SYSTEMS: Mapping[str, Entry] = {
         sizes={"nodes": {"nodes": 100, "operations": 2_000}},
     ),
     "LoadBalancer:backlog": overloaded(),
+    "LoadBalancer:late": Entry(late_clients, ("clients",), {"clients": {"clients": 300, "operations": 10_000}}),
     "LoadBalancer:priority": overloaded(3),
     "LoadBalancer:queue": overloaded(3, policy="queue"),
     "LoadBalancer:lifo": overloaded(3, discipline="lifo"),
