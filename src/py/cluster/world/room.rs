@@ -2,7 +2,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use distlab_py_convert::room;
-use distlab_sim::World;
+use distlab_sim::{Protocol, World};
 use pyo3::intern;
 use pyo3::prelude::*;
 
