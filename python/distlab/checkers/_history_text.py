@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import math
 import re
@@ -13,7 +14,8 @@ from typing import Any
 
 import numpy as np
 
-from .. import _core, units
+from .. import units
+from .._support._text_files import TextFile, checked_encoding
 from ..errors import HistoryError
 from ._history_columns import COLUMNS, NO_PROCESS, OPTIONAL, status, value_field
 
@@ -25,13 +27,14 @@ MAX_BYTES = 4 << 30
 """The maximum size of a text in bytes."""
 
 
-def text(source: str | bytes | Path, beginnings: str) -> str:
+def text(source: str | bytes | Path, beginnings: str, encoding: str | None = None) -> str:
     """Return ``source`` if it is the text itself, or else the contents of the file that it names.
 
     A string counts as text if it is blank, contains a line break or tab, or starts with a character in ``beginnings``.
     """
+    checked_encoding(encoding)
     if isinstance(source, bytes):
-        return _decoded(source)
+        return read(io.BytesIO(source), encoding)
     if not isinstance(source, str | Path):
         raise HistoryError("source", source, "a path, or the text itself")
     if isinstance(source, str):
@@ -41,7 +44,12 @@ def text(source: str | bytes | Path, beginnings: str) -> str:
     path = units.path(source, "source")
     if path.stat().st_size > MAX_BYTES:
         raise HistoryError("source", str(source), f"at most {MAX_BYTES} bytes of text")
-    return _decoded(path.read_bytes())
+    return read(path, encoding)
+
+
+def read(file: Any, encoding: str | None) -> str:
+    """Return the text of a path or of an open file."""
+    return TextFile(file, encoding, parameter="source", error=HistoryError).read(MAX_BYTES)
 
 
 def clean(text: str) -> str:
@@ -59,12 +67,6 @@ def without_colors(text: str) -> str:
     if "\x1b" not in text or "\t:" not in text or text.lstrip().startswith(("{", "[", "(")):
         return text
     return re.sub(r"\x1b\[[0-9;]*m", "", text)
-
-
-def _decoded(raw: bytes) -> str:
-    if len(raw) > MAX_BYTES:
-        raise HistoryError("source", f"{len(raw)} bytes", f"at most {MAX_BYTES} bytes of text")
-    return _core.decode_text(raw, "source")
 
 
 class _Location:

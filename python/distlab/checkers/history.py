@@ -494,7 +494,13 @@ class History(Savable, WarningScope):
     @classmethod
     @advises_on_tla
     def from_edn(
-        cls, source: str | bytes | Path, initial: Any = None, *, nil: Nil = "nothing", keyed: bool | None = None
+        cls,
+        source: str | bytes | Path,
+        initial: Any = None,
+        *,
+        nil: Nil = "nothing",
+        keyed: bool | None = None,
+        encoding: str | None = None,
     ) -> History:
         """Read a history from a log of Jepsen, Knossos, Elle or Maelstrom: a path, or the text itself.
 
@@ -519,6 +525,8 @@ class History(Savable, WarningScope):
         keyed : bool, optional
             Whether values are ``[key value]``, as ``jepsen.independent`` writes them. By default this is inferred from
             the reads, which are invoked with ``[key nil]`` in a keyed log.
+        encoding : str, optional
+            The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
 
         Raises
         ------
@@ -543,7 +551,7 @@ class History(Savable, WarningScope):
         ('write', 1)
         """
         expect(FLAG, NONE, keyed=keyed)
-        text = texts.without_colors(texts.text(source, "{[(;#:^"))
+        text = texts.without_colors(texts.text(source, "{[(;#:^", encoding))
         return cls._of_log(*_core.History.from_edn(text, initial, _is_unknown(nil), keyed), initial)
 
     @classmethod
@@ -577,7 +585,13 @@ class History(Savable, WarningScope):
     @classmethod
     @advises_on_tla
     def from_jsonl(
-        cls, source: str | bytes | Path, initial: Any = None, *, nil: Nil = "nothing", keyed: bool | None = None
+        cls,
+        source: str | bytes | Path,
+        initial: Any = None,
+        *,
+        nil: Nil = "nothing",
+        keyed: bool | None = None,
+        encoding: str | None = None,
     ) -> History:
         """Read a history from JSON objects, one per line or all in one array: a path, or the text itself.
 
@@ -598,7 +612,7 @@ class History(Savable, WarningScope):
         ('write', 1)
         """
         expect(FLAG, NONE, keyed=keyed)
-        text = texts.text(source, "{[")
+        text = texts.text(source, "{[", encoding)
         found = texts.objects(text)
         first = next(found, None)
         if first is None:

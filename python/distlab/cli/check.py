@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from .. import _core
+from .._support._text_files import ENCODING_HELP
 from ..checkers import _history_text as texts
 from ..checkers.history import History
 from ..checkers.verdict import MODELS, Verdict
@@ -126,6 +127,7 @@ def _parser() -> Parser:
         choices=FORMATS,
         help="Jepsen's history.edn or history.txt, JSON, or 'C1: W(x,1)' (detected)",
     )
+    add("--encoding", metavar="NAME", help=ENCODING_HELP)
     add(
         "--nil",
         type=str.lower,
@@ -151,7 +153,7 @@ def _run(flags: argparse.Namespace, command: str) -> Status:
     models, path = _models(flags.model or ()), _history_path(flags.file)
     report = None if flags.no_report else _report_path(flags.report, path)
     _check_workload_flags(flags, models)
-    source, test = Source.read(path, flags.format), StoredTest.of(path)
+    source, test = Source.read(path, flags.format, flags.encoding), StoredTest.of(path)
     if test.has_servers and not flags.model and flags.workload is None:
         models = test.models
     with redirect_stdout(sys.stderr) if flags.json else nullcontext():  # a user's specification may print
@@ -240,7 +242,7 @@ def _by_models(source: Source, models: Sequence[str] | None, flags: argparse.Nam
         raise ParameterError(flag, problem="applies only to a workload; name it with --workload")
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
-        initial = _value(flags.initial, "initial")
+        initial = _value(flags.initial, "initial", flags.encoding)
         history = source.history(initial=initial, nil=flags.nil, keyed=flags.keyed, times=flags.times)
         verdicts = _check(history, models, flags, initial)
     if doubt := _doubt_of_input(history, initial):
@@ -341,7 +343,7 @@ def _check(history: History, models: Sequence[str] | None, flags: argparse.Names
     spec = _spec(flags.spec)
     options = {
         "initial": initial,
-        "versions": _versions(_value(flags.versions, "versions"), history),
+        "versions": _versions(_value(flags.versions, "versions", flags.encoding), history),
         "time_limit": None if flags.time_limit.lower() == "none" else _number(flags.time_limit),
         "states": flags.states,
         "memory": _number(flags.memory),
@@ -378,13 +380,13 @@ def _number(text: str) -> float | str:
     return text
 
 
-def _value(text: str | None, parameter: str) -> Any:
+def _value(text: str | None, parameter: str, encoding: str | None) -> Any:
     """Parse JSON or a Python literal, or the contents of the file ``@FILE``. A single word is a string."""
     if text is None or text == "nil":
         return None
     if text.startswith("@"):
         try:
-            text = texts.text(Path(text[1:]), "").strip()
+            text = texts.text(Path(text[1:]), "", encoding).strip()
         except OSError as error:
             raise ParameterError(parameter, problem=f"cannot read {text[1:]}: {error.strerror}") from None
     with suppress(ValueError, RecursionError):

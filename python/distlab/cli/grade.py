@@ -16,6 +16,7 @@ from .. import units
 from .._core import available_cores
 from .._support._extras import MissingExtra
 from .._support._platform import process_refusal
+from .._support._text_files import ENCODING_HELP
 from ..assignments import catalog
 from ..assignments.grading import REAL_TIME_FACTOR, Settings, grade, is_replaceable
 from ..errors import ParameterError
@@ -41,7 +42,7 @@ def main(arguments: Sequence[str]) -> int:
     )
     if options.out.exists() and not options.out.is_dir():
         raise ParameterError("--out", str(options.out), "a folder")
-    scores = Scores.read(options.out, settings)
+    scores = Scores.read(options.out, settings, options.encoding)
     submissions = _named(options.folders, scores)
     folders = _output_folders(submissions, scores)
     cancel = Event()
@@ -56,7 +57,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         unrecorded.extend(pool.submit(grade_one, submission) for submission in submissions)
         while unrecorded:
-            record(row := unrecorded[0].result(), options.out, settings)
+            record(row := unrecorded[0].result(), options.out, settings, options.encoding)
             unrecorded.popleft()
             show(f"{row.score:>3}/{row.maximum}  {row.name}" + (f"  ({row.remark})" if row.remark else ""))
     finally:
@@ -64,7 +65,7 @@ def main(arguments: Sequence[str]) -> int:
         pool.shutdown(cancel_futures=True)
         for future in unrecorded:  # after Ctrl+C or an error, the finished submissions keep their scores
             if not future.cancelled() and future.exception() is None:
-                record(future.result(), options.out, settings)
+                record(future.result(), options.out, settings, options.encoding)
     show(f"scores and the paths of the reports: {options.out / SCORES}")
     return 0
 
@@ -92,6 +93,7 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="address space of a submission on Linux, from 500MB (default: 2GB)",
     )
     add("--seed", type=int, default=0, metavar="N", help="base of the seeds, as pytest's --dl-base (default: 0)")
+    add("--encoding", metavar="NAME", help=ENCODING_HELP)
     cores = min(available_cores(), 8)
     add("--jobs", type=int, default=cores, metavar="N", help=f"submissions to grade at once (default: {cores})")
     options = parser.parse_intermixed_args(arguments)

@@ -6,7 +6,6 @@ import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -53,11 +52,11 @@ class Source(NamedTuple):
     format: str
 
     @classmethod
-    def read(cls, path: Path | None, format_name: str | None) -> Source:
+    def read(cls, path: Path | None, format_name: str | None, encoding: str | None) -> Source:
         """Read ``path``, or standard input if it is None, and detect the format unless it is given."""
         name = "standard input" if path is None else str(path)
         try:
-            text = texts.text(_standard_input() if path is None else path, "")
+            text = texts.read(sys.stdin.buffer, encoding) if path is None else texts.text(path, "", encoding)
         except OSError as error:
             raise ParameterError(name, problem=f"cannot read the history: {error.strerror}") from None
         except ParameterError as error:
@@ -91,9 +90,3 @@ class Source(NamedTuple):
             # The line break keeps the reader from taking a short text for a path.
             text = self.text if "\n" in self.text else f"{self.text}\n"
             return read(text, initial, nil=nil or "nothing", keyed=keyed)
-
-
-def _standard_input() -> bytes:
-    """Return standard input, or enough of it to be refused. One large read would allocate its whole limit."""
-    chunks = iter(lambda: sys.stdin.buffer.read(1 << 20), b"")
-    return b"".join(islice(chunks, (texts.MAX_BYTES >> 20) + 1))

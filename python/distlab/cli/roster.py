@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import csv
 import io
 import re
@@ -13,6 +12,7 @@ from typing import TypeAlias
 
 from .. import units
 from .._support._printable import printable_name
+from .._support._text_files import TextFile
 from ..errors import ParameterError
 
 MAX_STUDENTS = 2_000
@@ -36,20 +36,16 @@ _Row: TypeAlias = tuple[int, list[str]]
 """A line number, and the cells."""
 
 
-def read_students(given: str, columns: Sequence[str] = ()) -> list[str]:
+def read_students(given: str, columns: Sequence[str] = (), encoding: str | None = None) -> list[str]:
     """Return numbered names, the lines of a file, or the cells of these columns of a table, joined by spaces."""
-    allowed = f"a number from 1 to {MAX_STUDENTS:,}, or a file of at most 1 MB with as many names in UTF-8 or UTF-16"
+    allowed = f"a number from 1 to {MAX_STUDENTS:,}, or a file of at most 1 MB with as many names"
     if re.fullmatch(r"-?\d{1,18}", given):
         if columns:
             raise ParameterError("--students", given, "a file, since --column is given")
         count = units.whole(int(given), "--students", allowed, least=1, most=MAX_STUDENTS)
         return [f"student {number}" for number in range(1, count + 1)]
     try:
-        with open(given, "rb") as file:
-            content = file.read(MAX_ROSTER_BYTES + 1)
-        text = content.decode("utf-16" if content[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig")
-        if len(content) > MAX_ROSTER_BYTES or "\0" in text:
-            raise ValueError("it is too large, or no text")
+        text = TextFile(given, encoding, parameter="--students").read(MAX_ROSTER_BYTES)
         names = _names(unicodedata.normalize("NFC", text), given, list(columns))
     except ParameterError:
         raise

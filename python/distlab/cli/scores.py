@@ -6,6 +6,7 @@ import csv
 import io
 import os
 import re
+import sys
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from pathlib import Path
 
 from .._compat._saved import write_whole
 from .._compat.migrations.formats import upgraded_scores
+from .._support._text_files import TextFile
 from ..assignments import catalog
 from ..assignments.grading import Settings
 from ..errors import ParameterError
@@ -31,17 +33,17 @@ class Scores:
     rows: list[list[str]]
 
     @classmethod
-    def read(cls, out: Path, settings: Settings) -> Scores:
+    def read(cls, out: Path, settings: Settings, encoding: str | None) -> Scores:
         """Return the table in a folder, or an empty one. Refuse a table of another assignment or seed."""
         tests = [test.name for test in catalog.criteria(settings.assignment)]
         columns = ["name", "score", "maximum", *tests, "remark", "report", "submission", "seed"]
         try:
-            text = (out / SCORES).read_bytes().decode("utf-8-sig")
+            text = TextFile(out / SCORES, encoding, parameter="--out").read(sys.maxsize)
             table = [row for row in csv.reader(io.StringIO(text, newline=""), strict=True) if row] or [columns]
         except FileNotFoundError:
             table = [columns]
-        except (UnicodeError, csv.Error) as error:
-            raise _refusal(out, f"is not a CSV file in UTF-8 ({error})") from None
+        except csv.Error as error:
+            raise _refusal(out, f"is not a CSV file ({error})") from None
         width = max(map(len, table))
         header, *rows = upgraded_scores([row + [""] * (width - len(row)) for row in table], out)
         if missing := [column for column in columns if column not in header]:
@@ -111,10 +113,10 @@ class Scores:
         return as_text(os.path.relpath(submission, self.out.resolve().parent))
 
 
-def record(graded: Graded, out: Path, settings: Settings) -> None:
+def record(graded: Graded, out: Path, settings: Settings, encoding: str | None) -> None:
     """Put a submission into the table. That is read again, since the teacher or another grader may have changed it."""
     with _locked(out):
-        scores = Scores.read(out, settings)
+        scores = Scores.read(out, settings, encoding)
         scores.put(graded)
         scores.write()
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from .. import units
 from .._compat._saved import written
+from .._support._text_files import ENCODING_HELP
 from ..errors import ParameterError
 from ..practice import sheets
 from ..practice.exercises import Exercise
@@ -40,6 +41,7 @@ def _parser() -> Parser:
         help="the heading of the names in a CSV or TSV table, or their column's number if it has no headings; "
         "several columns are joined, and 0 takes whole lines",
     )
+    parser.add_argument("--encoding", metavar="NAME", help=ENCODING_HELP)
     parser.add_argument(
         "--kinds",
         nargs="+",
@@ -90,7 +92,8 @@ def main(arguments: Sequence[str]) -> int:
     """Run ``distlab sheets``."""
     parser = _parser()
     options = parser.parse_args(arguments)
-    folder, students, seed = options.folder, read_students(options.students, options.column), _seed(options.seed)
+    folder, seed = options.folder, _seed(options.seed)
+    students = read_students(options.students, options.column, options.encoding)
     words = " ".join(options.kinds or Exercise.kinds).replace(",", " ").split()
     kinds = [units.choice(word, "--kinds", Exercise.kinds + Exercise.variants) for word in words]
     units.whole(len(kinds), "--kinds", f"1 to {MAX_PROBLEMS} problems", least=1, most=MAX_PROBLEMS)

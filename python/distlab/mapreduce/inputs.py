@@ -13,7 +13,7 @@ from typing import Any
 from .._core import Content, decode
 from ..errors import ParameterError, ParameterTypeError
 from .keys import Pair, fresh, plain_copy
-from .text import PADDING, Text, decoded, is_utf8, text_of
+from .text import PADDING, Text, text_of
 
 __all__ = ["FORMATS", "File", "Split", "check_input_size", "given_pairs", "splits_of"]
 
@@ -54,8 +54,6 @@ class Split:
         The position of the split in the file, and its size in bytes.
     is_text : bool
         Whether the values are bytes that must be decoded as text.
-    latin1 : int
-        The number of records that are not valid UTF-8, and so are read as Latin-1.
     trailing : int
         The number of records at the end of this split that are trailing blank lines of the file.
     """
@@ -66,13 +64,12 @@ class Split:
     offset: int = 0
     size: int = 0
     is_text: bool = False
-    latin1: int = 0
     trailing: int = 0
 
     @property
     def read(self) -> Callable[[Any], Any]:
         """The function that prepares a record's value for ``map``."""
-        return decoded if self.is_text else fresh
+        return bytes.decode if self.is_text else fresh
 
 
 def _short_names(files: Sequence[File]) -> list[str]:
@@ -104,7 +101,7 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str |
     if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MAX_TASKS:
         raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MAX_TASKS:,} map tasks")
     for file, name in zip(files, _short_names(files), strict=True):
-        text = text_of(file.path, file.data, encoding, max(room, 0))
+        text = text_of(file.path, file.data, encoding, max(room, 0), is_output=form == "pairs")
         room -= len(text.data)
         if form == "lines" and text.is_splittable:
             splits += _lines(file.path, text, chunk_size, len(splits))
@@ -114,8 +111,7 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str |
         elif form == "file":
             where = f"map task {len(splits)} ({file.path})"
             value = PADDING.sub(b"", text.data.removeprefix(BOM_UTF8))
-            latin1 = int(text.has_latin1)
-            splits.append(Split(where, [(name, value)], file.path, 0, len(file.data), True, latin1))
+            splits.append(Split(where, [(name, value)], file.path, 0, len(file.data), True))
         else:
             splits.append(_stored_pairs(file, text, len(splits)))
     return splits
@@ -142,9 +138,8 @@ def _lines(path: str, text: Text, chunk_size: int, before: int) -> list[Split]:
             first += len(line) + 1
         where = f"map task {before + number} ({path}, chunk {number})"
         last = max(stop, first - 1) if records else stop  # its last line may end in another chunk
-        latin1 = sum(not is_utf8(it) for _, it in records) if text.has_latin1 else 0
         trailing = len(records) - bisect_left(records, text_end, key=lambda it: it[0])
-        found.append(Split(where, records, path, start, last - start, True, latin1, trailing))
+        found.append(Split(where, records, path, start, last - start, True, trailing))
     return found
 
 
@@ -153,15 +148,13 @@ def _stored_pairs(file: File, text: Text, number: int) -> Split:
 
     For values that JSON cannot represent, a third element holds an exact encoding of the pair.
     """
-    where, records, offset, latin1 = f"map task {number} ({file.path})", list[Pair](), 0, 0
+    where, records, offset = f"map task {number} ({file.path})", list[Pair](), 0
     for line in text.data.splitlines(keepends=True):
         offset += len(line)
         if not (entry := line.removeprefix(BOM_UTF8).lstrip(b"\0").strip()):
             continue
-        is_latin1 = text.has_latin1 and not is_utf8(entry, errors="surrogatepass")  # as jobs write their output
-        latin1 += is_latin1
         try:
-            key, value, *exact = json.loads(decoded(entry) if is_latin1 else entry)
+            key, value, *exact = json.loads(entry)
             if exact:
                 (digits,) = exact
                 key, value = decode(bytes.fromhex(digits))
@@ -170,7 +163,7 @@ def _stored_pairs(file: File, text: Text, number: int) -> Split:
             problem = f"{where}, byte {offset - len(line)}: expected {allowed}, got {line!r}"
             raise ParameterError("data", file.path, allowed, problem) from None
         records.append((key, value))
-    return Split(where, records, file.path, 0, len(file.data), latin1=latin1)
+    return Split(where, records, file.path, 0, len(file.data))
 
 
 def given_pairs(pairs: Iterable[Any]) -> list[Split]:

@@ -16,6 +16,7 @@ from .._core import Content, nanoseconds
 from .._support import _deferred
 from .._support._platform import cannot_run
 from .._support._rules import Rules, needs, not_with
+from .._support._text_files import checked_encoding
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
 from ..units import Duration, Size
@@ -26,7 +27,6 @@ from .inputs import FORMATS, MAX_TASKS, File, Split, check_input_size, given_pai
 from .keys import Pair, copied
 from .registry import find_function, remember
 from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduce_task, run_with_retries, unchanged
-from .text import checked_encoding
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -124,8 +124,8 @@ class Job(Savable):
         text, keyed by the file's name (with enough of its path to be unique). ``"pairs"``: pairs in the output format
         of jobs. The default is ``"pairs"`` for the output of a job, and ``"lines"`` otherwise.
     encoding : str, optional
-        The encoding of input files without a byte-order mark, such as ``"cp1251"``. By default, UTF-8 and UTF-16 are
-        detected, and other lines are read as Latin-1. Files compressed with gzip, bzip2 or xz are decompressed.
+        The encoding of input files without a byte-order mark, such as ``"cp1251"``. By default UTF-8. Files
+        compressed with gzip, bzip2, xz or zstd are decompressed.
     sort_values : bool
         Whether the values of each key are sorted (secondary sort). Otherwise they are in input order.
     skip_bad_records : bool
@@ -160,11 +160,8 @@ class Job(Savable):
     - The format ``"lines"`` has one map task per chunk, and the others one per file.
     - Lines end with LF, CR LF or CR. Blank lines are records, as in Hadoop, but those at the end of a file are ignored
       if ``map`` raises an exception for them.
-    - A byte-order mark is removed. UTF-16, and UTF-32 with such a mark, are converted to UTF-8. Compression is
-      recognized by content. A converted or decompressed file has one map task, and its keys are offsets in the UTF-8
-      text.
-    - Latin-1 includes the extra characters of Windows-1252, and the counter ``latin1_input_records`` counts such
-      records. With ``encoding="utf-8"`` they are errors.
+    - A byte-order mark is removed. Other encodings are converted to UTF-8. Compression is recognized by content. A
+      converted or decompressed file has one map task, and its keys are offsets in the UTF-8 text.
     - A file that is binary, truncated or in another format is an error that names it.
 
     Keys ascend within a partition of the output: None first, then numbers, strings, bytes and lists. Each line of an

@@ -33,7 +33,6 @@ __all__ = [
 COUNTERS = (
     *("map_input_records", "map_output_records", "combine_input_records", "combine_output_records"),
     *("reduce_input_groups", "reduce_input_records", "reduce_output_records", "skipped_records"),
-    "latin1_input_records",
 )
 """The built-in counters of every job."""
 
@@ -206,7 +205,6 @@ def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pai
     with _located(split.where):
         emitted += _hooks(functions.cleanup)
     counters["map_output_records"] += len(emitted)
-    counters["latin1_input_records"] += split.latin1
     return emitted
 
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from .. import _core
+from .._support._text_files import TextFile
 from ..errors import ParameterError
 from ._pages_or_addresses import looks_like_pages
 
@@ -33,8 +34,8 @@ def can_reread(path: Any) -> bool:
 class _Head:
     """The first rows of a file. ``options`` are the arguments of the native reader, in its order."""
 
-    def __init__(self, path: Any, options: dict[str, Any]) -> None:
-        self.path, self.options = path, dict(options)
+    def __init__(self, path: Any, encoding: str | None, options: dict[str, Any]) -> None:
+        self.path, self.encoding, self.options = path, encoding, dict(options)
         self.columns: tuple[list[str], int] | None = None
         self.rows = self.read()
 
@@ -43,7 +44,7 @@ class _Head:
         begin = None if isinstance(self.path, str | os.PathLike) else self.path.tell()
         options: dict[str, Any] = {**self.options, **changes, "page_bits": None}
         try:
-            reader = _core.TraceReader.csv(self.path, *options.values())
+            reader = _core.TraceReader.csv(TextFile(self.path, self.encoding).utf8(), *options.values())
             rows = reader.next(_ROWS)
             self.columns = self.columns or reader.detected_columns()
             return rows
@@ -68,9 +69,9 @@ class _Columns(NamedTuple):
     ignored: list[int]
 
 
-def column_of_kinds(path: Any, options: dict[str, Any]) -> int | None:
+def column_of_kinds(path: Any, encoding: str | None, options: dict[str, Any]) -> int | None:
     """Return the one column that can only hold the kinds of the accesses: words such as R and W, or a write flag."""
-    head = _Head(path, options) if can_reread(path) else None
+    head = _Head(path, encoding, options) if can_reread(path) else None
     if head is None or head.rows is None or head.columns is None:
         return None
     found = [
@@ -83,13 +84,15 @@ def column_of_kinds(path: Any, options: dict[str, Any]) -> int | None:
     return found[0] if len(found) == 1 else None
 
 
-def inspect_csv(path: Any, options: dict[str, Any], declined: set[str]) -> tuple[dict[str, str], list[str]]:
+def inspect_csv(
+    path: Any, encoding: str | None, options: dict[str, Any], declined: set[str]
+) -> tuple[dict[str, str], list[str]]:
     """Return the assumptions by topic, and a warning for each doubtful one, except on the ``declined`` options."""
     if not can_reread(path):
         doubt = "a stream that cannot seek is not inspected, and all accesses count as reads; pass kind= or kind=False"
         is_settled = options["kind"] is not None or "kind" in declined
         return {"format": "CSV", "ignored": "unknown, as the stream cannot seek"}, [] if is_settled else [doubt]
-    head = _Head(path, options)
+    head = _Head(path, encoding, options)
     if head.rows is None or head.columns is None:
         return {"format": "CSV"}, []
     names, has_header = head.columns[0][:_COLUMNS], any(head.columns[0])

@@ -26,6 +26,7 @@ from .. import _core
 from .._compat._saved import Savable, replacing
 from .._support import _deferred
 from .._support._tables import table
+from .._support._text_files import TextFile
 from ..errors import ParameterError, ParameterTypeError, TraceError, warn
 from . import _arguments as arguments
 from ._arguments import counted
@@ -409,10 +410,11 @@ def read_lackey(
     fetches: bool = True,
     malformed: Literal["error", "skip"] = "error",
     limit: int | None = None,
+    encoding: str | None = None,
 ) -> MemoryTrace:
     r"""Read a trace written by ``valgrind --tool=lackey --trace-mem=yes``.
 
-    The file may be plain, gzip or zstd, which is recognised by its content and not by its name. Valgrind's own messages
+    Compression with gzip, bzip2, xz or zstd is recognised by the content, and not by the name. Valgrind's own messages
     (``==4711== ...``, also with ``--time-stamp=yes`` and ``-d``) and the lines of ``--trace-superblocks=yes`` are
     skipped. A second thread decompresses the file.
 
@@ -432,6 +434,8 @@ def read_lackey(
         :attr:`MemoryTrace.skipped`.
     limit : int, optional
         How many accesses to read at most.
+    encoding : str, optional
+        The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
 
     Returns
     -------
@@ -457,7 +461,7 @@ def read_lackey(
     >>> trace.kinds.tolist(), trace.sizes.tolist()
     ([2, 2, 1, 0, 1], [2, 1, 8, 4, 4])
     """
-    return _all(*_lackey(path, page_bits, modify, fetches, malformed), limit)
+    return _all(*_lackey(path, page_bits, modify, fetches, malformed, encoding), limit)
 
 
 def iter_lackey(
@@ -468,12 +472,13 @@ def iter_lackey(
     modify: Literal["both", "write"] = "both",
     fetches: bool = True,
     malformed: Literal["error", "skip"] = "error",
+    encoding: str | None = None,
 ) -> Iterator[MemoryTrace]:
     r"""Read a trace like :func:`read_lackey`, but in chunks, for traces that do not fit into memory.
 
     Parameters
     ----------
-    path, page_bits, modify, fetches, malformed
+    path, page_bits, modify, fetches, malformed, encoding
         As for :func:`read_lackey`.
     chunk : int
         The number of accesses per chunk. The last chunk may have fewer.
@@ -496,7 +501,7 @@ def iter_lackey(
     [2, 2, 1]
     """
     size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(*_lackey(path, page_bits, modify, fetches, malformed), size)
+    return _chunks(*_lackey(path, page_bits, modify, fetches, malformed, encoding), size)
 
 
 def read_csv(
@@ -510,8 +515,9 @@ def read_csv(
     base: int | None = None,
     page_bits: int | None = None,
     limit: int | None = None,
+    encoding: str | None = None,
 ) -> MemoryTrace:
-    r"""Read a trace from a CSV file with a row for each access. The file may be plain, gzip or zstd.
+    r"""Read a trace from a CSV file with a row for each access. The file may be compressed.
 
     The trace prints its :attr:`~MemoryTrace.assumptions`. A guess that is doubtful, judging by the first 200 rows and
     30 columns, gives a warning that names the option to pass.
@@ -542,6 +548,8 @@ def read_csv(
         Split accesses that cross the boundary of a page of ``2**page_bits`` bytes; None: do not split.
     limit : int, optional
         How many accesses to read at most.
+    encoding : str, optional
+        The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
 
     Raises
     ------
@@ -559,7 +567,7 @@ def read_csv(
     >>> trace.pages().tolist(), trace.writes.tolist()
     ([1, 2], [False, True])
     """
-    return _all(*_csv(path, address, kind, size, header, delimiter, base, page_bits), limit)
+    return _all(*_csv(path, address, kind, size, header, delimiter, base, page_bits, encoding), limit)
 
 
 def iter_csv(
@@ -573,14 +581,15 @@ def iter_csv(
     delimiter: str | None = None,
     base: int | None = None,
     page_bits: int | None = None,
+    encoding: str | None = None,
 ) -> Iterator[MemoryTrace]:
     """Read a trace like :func:`read_csv`, but in chunks of ``chunk`` accesses."""
     size_limit = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(*_csv(path, address, kind, size, header, delimiter, base, page_bits), size_limit)
+    return _chunks(*_csv(path, address, kind, size, header, delimiter, base, page_bits, encoding), size_limit)
 
 
 def read_oracle_general(path: TracePath, *, limit: int | None = None) -> RequestTrace:
-    """Read a trace in libCacheSim's binary format ``oracleGeneral``. The file may be plain, gzip or zstd.
+    """Read a trace in libCacheSim's binary format ``oracleGeneral``. The file may be compressed.
 
     Each record has 24 bytes, little-endian: the time in seconds (u32), the object (u64), its size in bytes (u32), and
     the position of the next request for the same object (i64, counted from 1; -1 or 2^63 - 1 if there is none, both
@@ -607,14 +616,14 @@ def read_oracle_general(path: TracePath, *, limit: int | None = None) -> Request
     ([99, 99], [2, -1])
     """
     count = _limit(limit)
-    columns = _core.RequestReader(path).next(count)
+    columns = _core.RequestReader(TextFile(path, error=TraceError).binary()).next(count)
     return RequestTrace(np.zeros(0, np.uint64)) if columns is None else _requests(columns)
 
 
 def iter_oracle_general(path: TracePath, *, chunk: int = _CHUNK) -> Iterator[RequestTrace]:
     """Read a trace like :func:`read_oracle_general`, but in chunks of ``chunk`` requests."""
     size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    reader = _core.RequestReader(path)
+    reader = _core.RequestReader(TextFile(path, error=TraceError).binary())
     return (_requests(columns) for columns in iter(lambda: reader.next(min(size, sys.maxsize)), None))
 
 
@@ -624,11 +633,12 @@ def _requests(columns: tuple[Any, Any, Any, Any]) -> RequestTrace:
 
 
 def _lackey(
-    path: TracePath, page_bits: int | None, modify: str, fetches: bool, malformed: str
+    path: TracePath, page_bits: int | None, modify: str, fetches: bool, malformed: str, encoding: str | None
 ) -> tuple[_core.TraceReader, dict[str, str]]:
     modify = arguments.choice(modify, "modify", ("both", "write"))
     malformed = arguments.choice(malformed, "malformed", ("error", "skip"))
-    reader = _core.TraceReader.lackey(path, _bits(page_bits), modify, malformed, arguments.flag(fetches, "fetches"))
+    text = TextFile(path, encoding, error=TraceError).utf8()
+    reader = _core.TraceReader.lackey(text, _bits(page_bits), modify, malformed, arguments.flag(fetches, "fetches"))
     assumed = {
         "format": "Lackey",
         "address": "bytes, hexadecimal" + ("" if page_bits is None else f", split at pages of 2^{page_bits} bytes"),
@@ -646,6 +656,7 @@ def _csv(
     delimiter: str | None,
     base: int | None,
     page_bits: int | None,
+    encoding: str | None,
 ) -> tuple[_core.TraceReader, dict[str, str]]:
     declined = {name for name, column in (("kind", kind), ("size", size)) if column is False}
     kind, size = (None if column is False else column for column in (kind, size))
@@ -661,21 +672,21 @@ def _csv(
         raise ParameterError("delimiter", delimiter, "one ASCII character, or None")
     if base is not None and arguments.whole(base, "base", "10, 16 or None") not in (10, 16):
         raise ParameterError("base", base, "10, 16 or None")
-    if address is None and _is_lackey(path):
+    if address is None and _is_lackey(path, encoding):
         raise ParameterError("path", path, "a CSV file; this is a Lackey trace, so use read_lackey")
     head = None if header is None else arguments.flag(header, "header")
     base_name, delimiter_byte = "" if base is None else str(base), None if delimiter is None else ord(delimiter)
     options: dict[str, Any] = {"address": address, "kind": kind, "size": size, "header": head}
     options |= {"delimiter": delimiter_byte, "base": base_name, "page_bits": _bits(page_bits)}
     if kind is None and "kind" not in declined:
-        options["kind"] = column_of_kinds(path, options)
-    assumed, doubts = inspect_csv(path, options, declined)
-    reader = _core.TraceReader.csv(path, *options.values())
+        options["kind"] = column_of_kinds(path, encoding, options)
+    assumed, doubts = inspect_csv(path, encoding, options, declined)
+    reader = _core.TraceReader.csv(TextFile(path, encoding, error=TraceError).utf8(), *options.values())
     warn(RuntimeWarning, "guessed column", *doubts)
     return reader, assumed
 
 
-def _is_lackey(path: Any) -> bool:
+def _is_lackey(path: Any, encoding: str | None) -> bool:
     """Return whether the file starts like a Lackey trace, the format that :meth:`MemoryTrace.save` writes.
 
     Read as CSV, such a trace would give its sizes as addresses. Streams that cannot seek are not inspected.
@@ -684,7 +695,8 @@ def _is_lackey(path: Any) -> bool:
         return False
     begin = None if isinstance(path, str | os.PathLike) else path.tell()
     try:
-        return _core.TraceReader.lackey(path, None, "both", "error", True).next(1) is not None
+        text = TextFile(path, encoding, error=TraceError).utf8()
+        return _core.TraceReader.lackey(text, None, "both", "error", True).next(1) is not None
     except TraceError:
         return False
     finally:

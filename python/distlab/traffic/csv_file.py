@@ -34,7 +34,6 @@ class CsvFile(FileRecords):
 
     def __init__(self, text: Text, wanted: Mapping[str, Any], delimiter: str | None) -> None:
         super().__init__(text)
-        self._check_encoding()
         found = named_header(text.head, wanted["time"], delimiter) or self._other_header(wanted["time"], delimiter)
         self.header, self.header_lines, self._delimiter = found
         if not any(self.header) and len(self.header) > 1 and wanted["time"] == AUTO:
@@ -75,7 +74,6 @@ class CsvFile(FileRecords):
     def batches(self) -> Iterator[Batch]:
         count = 0
         for lines, cells in self._under_each_header():
-            self._check_encoding()
             count += len(lines)
             for role in cells if self._delimiter == ";" else ():
                 if role.startswith("duration") and self.positions[role] == self.positions.get("cost"):
@@ -140,16 +138,10 @@ class CsvFile(FileRecords):
             )
 
     def bad_row(self, line: int, cells: list[str] | None) -> DistlabError:
-        if self.text.undecodable is not None:
-            return self.text.undecodable
         if cells is None:
             return self.text.error(line, "this row is not valid CSV, perhaps because of a stray quote")
         problem = f"expected {len(self._names)} columns separated by {self._delimiter!r}, got {len(cells)}"
         return self.text.error(line, problem, value=self._delimiter.join(cells))
-
-    def _check_encoding(self) -> None:
-        if self.text.undecodable is not None:
-            raise self.text.undecodable
 
     def _with_decimal_points(self, role: str, lines: Column, cells: Column) -> Column:
         """Replace the decimal commas that spreadsheets write together with semicolons."""

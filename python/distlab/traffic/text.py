@@ -1,21 +1,16 @@
-"""Streams the lines of a text file, which may be compressed."""
+"""Streams the lines of a text file in blocks."""
 
 from __future__ import annotations
 
-import codecs
 import io
-import os
-import re
-import zlib
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
-from importlib import import_module
+from contextlib import closing, contextmanager
 from itertools import chain, islice
 from typing import Any
 
-from .. import units
-from .._core import LogParser, ZstdDecoder
-from ..errors import ParameterError, ParameterTypeError, TraceError
+from .._core import LogParser
+from .._support._text_files import TextFile
+from ..errors import ParameterError, TraceError
 
 __all__ = ["SAMPLE_LINES", "Text", "opened"]
 
@@ -28,16 +23,6 @@ MAX_LINES = 100_000_000
 MAX_LINE_LENGTH = 1 << 24
 """The maximum number of characters in a line."""
 
-_CHUNK = 1 << 18
-_COMPRESSIONS = {"gzip": rb"\x1f\x8b", "bz2": rb"BZh[1-9](?:1AY&SY|\x17rE8P\x90)", "lzma": rb"\xfd7zXZ\0"}
-_COMPRESSIONS["zstd"] = rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18"
-_UNSUPPORTED = {
-    "compressed with LZ4; decompress it with `lz4 -d`": rb"\x04\x22\x4d\x18",
-    "a zip archive or a spreadsheet; extract the log, or save the sheet as CSV": rb"PK\x03\x04",
-    "a tar archive; extract the log": rb"(?s:.{257})ustar(?:\x0000|  \0)",
-    "in the Parquet format; pass a data frame, such as polars.read_parquet(path)": rb"PAR1\x15",
-}
-
 
 class Text:
     """The lines of a file, which can be read once.
@@ -48,14 +33,11 @@ class Text:
         The name of the file, for errors.
     head : list of str
         The first ``SAMPLE_LINES`` lines, with their line breaks.
-    undecodable : TraceError or None
-        The error for the first bytes so far that are invalid in the encoding. They are read as backslash escapes.
     """
 
-    def __init__(self, name: str, chunks: Iterator[Any], encoding: str | None) -> None:
-        self.name, self._encoding, self._count = name, encoding, 0
-        self.undecodable: TraceError | None = None
-        self._rest = self._whole_lines(self._decoded(chunks))
+    def __init__(self, name: str, chunks: Iterator[str]) -> None:
+        self.name, self._count = name, 0
+        self._rest = self._whole_lines(chunks)
         first = []
         while self._count < SAMPLE_LINES and (block := next(self._rest, None)):
             first.append(block[1])
@@ -91,99 +73,10 @@ class Text:
             if block:
                 yield line, block
 
-    def _decoded(self, chunks: Iterator[Any]) -> Iterator[str]:
-        first = next(chunks, "")
-        if isinstance(first, str):
-            yield from chain([first], chunks)
-            return
-        is_wide = first.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-        encoding = self._encoding or ("utf-16" if is_wide else "utf-8")
-        decoder = codecs.getincrementaldecoder(encoding)()
-        problem = f'the file is not {encoding} text; pass its encoding, such as encoding="cp1252"'
-        for chunk in chain([first], chunks, [b""]):
-            state = decoder.getstate()
-            try:
-                yield decoder.decode(chunk, not chunk)
-            except UnicodeError as error:
-                before = error.object[: error.start] if isinstance(error, UnicodeDecodeError) else b""
-                self.undecodable = self.error(self._count + before.count(b"\n") + 1, problem)
-                decoder.setstate(state)
-                decoder.errors = "backslashreplace"
-                try:
-                    yield decoder.decode(chunk, not chunk)
-                except UnicodeError:  # such as UTF-16 without a byte order mark
-                    raise self.undecodable from None
-
 
 @contextmanager
 def opened(source: Any, encoding: str | None) -> Iterator[Text]:
     """Open a path, or use an open file, and yield its text."""
-    if encoding is not None:
-        try:
-            "a".encode(units.text(encoding, "encoding"))
-        except (LookupError, ValueError):
-            raise ParameterError("encoding", encoding, 'the name of a text encoding, such as "cp1252"') from None
-    with ExitStack() as stack:
-        if isinstance(source, str | os.PathLike):
-            name = os.fsdecode(source)
-            if re.search("[\0\n\ud800-\udc7f\udd00-\udfff]", name):  # the other surrogates stand for bytes
-                raise ParameterError("path", source, "the path of a file; pass its text as io.StringIO(text)")
-            source = stack.enter_context(open(name, "rb"))
-        elif hasattr(source, "read"):
-            name = str(getattr(source, "name", "") or "the file")
-        else:
-            raise ParameterTypeError("path", source, "the path of a log or a CSV file, or an open file")
-        yield Text(name, _chunks(source, name), encoding)
-
-
-class _Rewound(io.RawIOBase):
-    """A binary file whose first bytes were already read. It needs no ``seek``, so the file may be a pipe."""
-
-    def __init__(self, start: bytes, file: Any) -> None:
-        self._start, self._file = io.BytesIO(start), file
-
-    def readable(self) -> bool:
-        return True
-
-    def read(self, size: int = -1) -> bytes:
-        return self._start.read(size) or self._file.read(size)
-
-
-def _chunks(file: Any, name: str) -> Iterator[Any]:
-    """Yield the decompressed content of a file, as text or bytes. The first bytes tell the compression."""
-    chunk = file.read(_CHUNK)
-    while 0 < len(chunk) < 512 and (more := file.read(_CHUNK)):
-        chunk += more
-    is_binary = not isinstance(chunk, str)
-    found = next((it for it, start in _COMPRESSIONS.items() if is_binary and re.match(start, chunk)), None)
-    chunks = _decompressed(_Rewound(chunk, file), found, name) if found else iter(lambda: file.read(_CHUNK), chunk[:0])
-    chunk = next(chunks, b"") if found else chunk
-    for kind, start in _UNSUPPORTED.items():
-        if is_binary and re.match(start, chunk):
-            raise TraceError("path", name, problem=f"{name} is {kind}. Only gzip, bzip2, xz and zstd are read directly")
-    if chunk:
-        yield chunk
-        yield from chunks
-
-
-def _decompressed(file: _Rewound, module_name: str, name: str) -> Iterator[bytes]:
-    module = None if module_name == "zstd" else import_module(module_name)  # some builds of Python lack bz2 or lzma
-    try:
-        if module is None:
-            yield from _zstd_chunks(file)
-            return
-        with module.open(file) as unpacked:
-            yield from iter(lambda: unpacked.read(_CHUNK), b"")
-    except (OSError, EOFError, zlib.error, getattr(module, "LZMAError", OSError)) as error:
-        raise TraceError("path", name, problem=f"{name} is compressed, but truncated or damaged: {error}") from None
-
-
-def _zstd_chunks(file: _Rewound) -> Iterator[bytes]:
-    decoder, data, has_ended = ZstdDecoder(), b"", False
-    while (data := data or file.read(_CHUNK)) or not has_ended:
-        chunk, used, has_ended = decoder.decode(data)
-        if not (chunk or used or has_ended):
-            raise EOFError("it ends within a frame")
-        data = data[used:]
-        if chunk:
-            yield chunk
+    file = TextFile(source, encoding, error=TraceError)
+    with closing(file.chunks()) as chunks:
+        yield Text(file.name, chunks)

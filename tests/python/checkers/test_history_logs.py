@@ -197,8 +197,9 @@ def test_files_in_any_encoding_and_line_ending(tmp_path, encoding, end):
         ("h.jsonl", history.to_jsonl, dl.History.from_jsonl),
     ):
         (tmp_path / name).write_bytes(write().replace("\n", end).encode(encoding))
-        assert described(read(tmp_path / name)) == described(history)
-        assert described(read((tmp_path / name).read_bytes())) == described(history)
+        stated = encoding if encoding.endswith(("-le", "-be")) else None
+        assert described(read(tmp_path / name, encoding=stated)) == described(history)
+        assert described(read((tmp_path / name).read_bytes(), encoding=stated)) == described(history)
     assert described(dl.History.from_edn("\ufeff" + history.to_edn())) == described(history)
 
 

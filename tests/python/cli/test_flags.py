@@ -35,7 +35,7 @@ def settings(line):
         ("--nodes ,", "--nodes none"),
         ("--nodes ../a", "--nodes ../a"),
         ("--nodes-file missing", "--nodes-file missing"),
-        ("--nodes-file /dev/zero", "--nodes-file MiB"),
+        ("--nodes-file /dev/zero", "--nodes-file 1,048,576"),
         ("--time-limit 0", "--time-limit above"),
         ("--rate nan", "--rate nan"),
         ("--rate", "--rate argument"),

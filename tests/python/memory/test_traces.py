@@ -145,8 +145,8 @@ def test_closing_early_stops_the_read_ahead_thread(tmp_path: Path) -> None:
     path.write_bytes(b" L 1fff000758,8\n" * 1_000_000)
     threads = psutil.Process().num_threads
     before = threads()
-    readers = [dl.memory.iter_lackey(path, chunk=10) for _ in range(20)]
-    assert all(len(next(reader)) == 10 for reader in readers)
+    readers = [dl.memory.iter_lackey(path, chunk=200_000) for _ in range(20)]
+    assert all(len(next(reader)) == 200_000 for reader in readers)
     assert threads() > before + 10  # the threads of other tests may start or end meanwhile
     readers.clear()
     gc.collect()
@@ -202,9 +202,9 @@ def test_truncated_or_corrupt_compressed_data_is_reported(packing: str, tmp_path
     text = made(3000).encode()
     data = gzip.compress(text) if packing == "gzip" else zstd(text, tmp_path / "z")
     for length in (5, 20, len(data) // 2, len(data) - 1):
-        with pytest.raises(dl.TraceError, match="ends in the middle, after line") as caught:
+        with pytest.raises(dl.TraceError, match=f"compressed with {packing}, but truncated") as caught:
             dl.memory.read_lackey(io.BytesIO(data[:length]))
-        assert caught.value.parameter == "path" and caught.value.line is not None
+        assert caught.value.parameter == "path"
     damaged = bytearray(data)
     damaged[len(data) // 2 : len(data) // 2 + 40] = bytes(40)
     with pytest.raises(dl.TraceError):

@@ -14,6 +14,7 @@ from unittest import mock
 import numpy as np
 
 import distlab as dl
+from distlab._support import _text_files
 from distlab.traffic import text as text_module
 from support.edited_inputs import Drawn
 
@@ -56,7 +57,7 @@ def read_file(text, **options):
 
 def read_in_pieces(text, **options):
     """Read a file as if it were far longer than the lines from which its fields are found."""
-    with mock.patch.multiple(text_module, SAMPLE_LINES=2, _CHUNK=300):
+    with mock.patch.object(text_module, "SAMPLE_LINES", 2), mock.patch.object(_text_files, "_CHUNK", 300):
         return read_file(text, **options)
 
 

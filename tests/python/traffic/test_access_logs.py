@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab._support import _text_files
 from distlab.traffic import text
 from support.tables import pd, pl
 from support.tiers import scaled
@@ -177,8 +178,11 @@ def test_lines_that_are_no_requests_are_counted_in_one_warning(form, others):
     assert trace == read(written(form)) and [it.filename for it in caught] == [__file__]
 
 
-def test_a_log_may_have_bytes_that_are_not_text():
-    assert read(written(COMBINED).encode().replace(b"/cart", b"/caf\xe9")).keys[1] == r"/caf\xe9/7"
+def test_a_log_in_another_encoding_needs_its_name():
+    content = written(COMBINED).encode().replace(b"/cart", b"/caf\xe9")
+    with pytest.raises(dl.TraceError, match=r"line 2; .*encoding="):
+        read(content)
+    assert read(content, encoding="latin-1").keys[1] == "/café/7"
 
 
 def test_cells_that_look_like_a_log_do_not_make_a_csv_file_one():
@@ -416,7 +420,7 @@ def test_rounded_arrays_stay_with_a_warning_until_spread_is_given():
 
 @pytest.fixture
 def tiny_batches(monkeypatch):
-    monkeypatch.setattr(text, "_CHUNK", 13)
+    monkeypatch.setattr(_text_files, "_CHUNK", 13)
     monkeypatch.setattr(text, "SAMPLE_LINES", 4)
 
 
@@ -432,7 +436,7 @@ def test_forms_and_errors_do_not_depend_on_batches():
         ("time\n1\n1e30\n3\n4s\n", 3),
         (b"time,key\r\n" + b"1,abc\r\n" * 300 + b"2,\xe9\r\n", 302),
     ]:
-        with pytest.raises(dl.TraceError, match=f"line {line}[,:]"):
+        with pytest.raises(dl.TraceError, match=f"line {line}[,:;]"):
             read(content)
         if isinstance(content, str):  # each of these rows gets a batch of its own
             header, _, rows = content.partition("\n")
@@ -451,7 +455,7 @@ def test_a_line_without_an_end_is_refused(monkeypatch):
     "form", [FORMATS["request time"], FORMATS["envoy json"], "{iso},{method},{url},{ms}"], ids=range(3)
 )
 def test_memory_grows_by_less_than_one_string_per_line(form, monkeypatch):
-    monkeypatch.setattr(text, "_CHUNK", 1 << 15)
+    monkeypatch.setattr(_text_files, "_CHUNK", 1 << 15)
 
     def peak(count):
         block = written(form, [(it // 10, "GET", f"/{it}", it) for it in range(500)])

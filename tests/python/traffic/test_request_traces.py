@@ -123,7 +123,7 @@ def test_columns_are_chosen_by_name_or_position():
         ("time,key\n1,a\n2\n", ", line 3: expected 2 columns separated by ',', got 1"),
         ("time,key\n1,a\n2,5,b\n", ", line 3: expected 2 columns"),
         ('time,key\n1,"a\n2,b\n', ", line 2: this row is not valid CSV"),
-        (b"time,key\n1,a\n2,\xe9\n", ", line 3: the file is not utf-8 text"),
+        (b"time,key\n1,a\n2,\xe9\n", " is not UTF-8 text in line 3"),
     ],
 )
 def test_an_error_names_the_file_the_line_and_the_column(content, message, tmp_path):

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
+from ..._support._text_files import ENCODING_HELP, checked_encoding
 from ...errors import ParameterError
 from ...units import canonical
 from ..status import Parser
@@ -134,6 +135,7 @@ NODES = (
     Flag("--nodes", "A,B", "node names (default: n1 to n5)", _list),
     Flag("--node", "NAME", "one node name; may be repeated"),
     Flag("--nodes-file", "FILE", "file with one node name per line, and # comments"),
+    Flag("--encoding", "NAME", ENCODING_HELP, checked_encoding),
     Flag(
         "--latency", "MS", "mean latency between nodes (default: 0; with --server 1, also for clients)", _milliseconds
     ),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import random
 import re
 import sys
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import distlab as dl
 
 from ..._support._process import cores
+from ..._support._text_files import TextFile
 from ...errors import ParameterError, ParameterTypeError
 from ...processes.workload import WORKLOADS, latency_distribution
 from ...units import canonical
@@ -128,22 +128,16 @@ def _merge_node_names(given: dict[str, Any]) -> None:
     if "node_count" in given:
         return
     for keyword, value in sources.items():
-        names = _read_names(value) if keyword == "nodes_file" else value
+        names = _read_names(value, given.get("encoding")) if keyword == "nodes_file" else value
         if not names:
             raise ParameterError(flags.FLAGS[keyword].name, problem="expected at least one node name, found none")
         given.setdefault("nodes", []).extend(names)
 
 
-def _read_names(path: str) -> list[str]:
+def _read_names(path: str, encoding: str | None) -> list[str]:
     """Return the lines of a file, without blank lines and ``#`` comments."""
     try:
-        with open(path, "rb") as file:
-            content = file.read(_MAX_NODES_FILE_BYTES + 1)
-        if len(content) > _MAX_NODES_FILE_BYTES:
-            raise ParameterError("--nodes-file", path, "a file of at most 1 MiB")
-        text = content.decode("utf-16" if content[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig")
+        text = TextFile(path, encoding, parameter="--nodes-file").read(_MAX_NODES_FILE_BYTES)
     except OSError as error:
         raise ParameterError("--nodes-file", problem=f"cannot read {path}: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise ParameterError("--nodes-file", path, "a text file in UTF-8 or UTF-16") from None
     return [name for line in text.splitlines() if (name := re.split(r"(?:^|\s)#", line)[0].strip())]

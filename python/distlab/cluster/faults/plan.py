@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import sys
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import wraps
@@ -21,6 +22,7 @@ from ..._core import nanoseconds, paired_faults, shrink_plan
 from ..._keys import PickledByKey
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
+from ..._support._text_files import TextFile
 from ...checkers.records import table
 from ...errors import (
     DistlabError,
@@ -506,8 +508,10 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     @classmethod
     @advises_on_tla
-    def load(cls, path: str | os.PathLike[str]) -> Plan:
+    def load(cls, path: str | os.PathLike[str], *, encoding: str | None = None) -> Plan:
         """Read a plan from a file, written by :meth:`save` or by hand.
+
+        ``encoding`` is that of a file without a byte order mark, such as ``"cp1252"``; by default UTF-8.
 
         Raises
         ------
@@ -523,8 +527,9 @@ class Plan(Savable, list[tuple[float, Any]]):
         0.0
         """
         expect(PATH, path=path)
+        file = TextFile(path, encoding)
         try:
-            saved = json.loads(Path(path).read_bytes(), parse_constant=_refuse_constant)
+            saved = json.loads(file.read(sys.maxsize), parse_constant=_refuse_constant)
             if not isinstance(saved, dict):
                 raise ValueError('expected an object with "format" and "faults"')
             saved = upgraded_plan(saved)

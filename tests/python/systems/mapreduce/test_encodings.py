@@ -44,15 +44,15 @@ def test_pairs_may_have_a_byte_order_mark_and_blank_lines():
 
 SALES = "zoé,1\nbob,2\nzoé,3\n"
 SAVED = {
-    **{it: SALES.encode(it) for it in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "latin-1")},
+    **{it: SALES.encode(it) for it in ("utf-8-sig", "utf-16", "utf-32")},
     "CR": SALES.replace("\n", "\r").encode(),
     "CR LF in UTF-16": SALES.replace("\n", "\r\n").encode("utf-16"),
     "blank last lines": f"{SALES}\r\n \n\n".encode(),
-    "concatenated": "zoé,1\n".encode("latin-1") + "bob,2\nzoé,3".encode("utf-8-sig"),
+    "concatenated": "zoé,1\n".encode() + "bob,2\nzoé,3".encode("utf-8-sig"),
     "gzip": gzip.compress(SALES.encode()),
     "gzip with two members": gzip.compress(SALES[:8].encode()) + gzip.compress(SALES[8:].encode()),
     "gzip of UTF-16": gzip.compress(SALES.encode("utf-16")),
-    "bzip2": bz2.compress(SALES.encode("latin-1")),
+    "bzip2": bz2.compress(SALES.encode()),
     "xz": lzma.compress(SALES.encode("utf-8-sig"), preset=0),
 }
 
@@ -83,11 +83,11 @@ def test_every_way_to_save_a_file_gives_the_same_output(name):
 @pytest.mark.parametrize("encoding", ["utf-16", "latin-1"])
 def test_whole_files_and_pairs_are_decoded_too(pack, encoding):
     data = {"a": pack('["zoé", 1]\n'.encode(encoding))}
-    assert dl.Job("identity", format="pairs").local(data).output == [[("zoé", 1)]]
-    assert dl.Job("identity", format="file").local(data).output == [[("a", '["zoé", 1]\n')]]
+    assert dl.Job("identity", format="pairs", encoding=encoding).local(data).output == [[("zoé", 1)]]
+    assert dl.Job("identity", format="file", encoding=encoding).local(data).output == [[("a", '["zoé", 1]\n')]]
 
 
-def test_an_unpaired_surrogate_in_an_output_file_is_not_latin_1():
+def test_an_unpaired_surrogate_in_an_output_file_is_read():
     data = '["k", "\ud800"]\n'.encode(errors="surrogatepass")
     assert dl.Job("identity", format="pairs").local({"part": data}).output == [[("k", "\ud800")]]
 
@@ -95,12 +95,6 @@ def test_an_unpaired_surrogate_in_an_output_file_is_not_latin_1():
 def test_a_compressed_file_has_one_task_and_offsets_in_its_text():
     found = dl.Job("identity").local({"a": gzip.compress(b"one\ntwo\n")}, chunk_size=4)
     assert (found.records, found.output) == ([2], [[(0, "one"), (4, "two")]])
-
-
-def test_lines_in_latin_1_are_counted_and_not_skipped():
-    found = dl.Job("identity", skip_bad_records=True).local({"a": "é\n".encode() + "€5 é".encode("cp1252")})
-    assert found.output == [[(0, "é"), (3, "€5 é")]]
-    assert found.counters["latin1_input_records"] == 1
 
 
 def test_blank_lines_are_records_and_only_the_last_may_fail():
@@ -113,12 +107,12 @@ def test_blank_lines_are_records_and_only_the_last_may_fail():
 
 def test_a_named_encoding_is_used_and_saved():
     mr = dl.MapReduce(3).install({"/a": "мир".encode("cp1251"), "/b": "мир".encode("utf-8-sig")})
-    guessed = mr.submit(dl.Job("identity"), "/*", "/guessed")
+    with pytest.raises(dl.ParameterError, match=r"/a is not UTF-8 text in line 1; .*encoding="):
+        mr.submit(dl.Job("identity"), "/*", "/guessed")
     named = mr.submit(dl.Job("identity", encoding="Windows-1251"), "/*", "/named")
-    assert mr.run_until(guessed) and mr.run_until(named)
-    assert guessed.output == [[(0, "ìèð"), (0, "мир")]]
+    assert mr.run_until(named)
     for it in (mr, dl.load(mr.save()), mr.again()):
-        assert it.jobs[1].output == [[(0, "мир"), (0, "мир")]]
+        assert it.jobs[0].output == [[(0, "мир"), (0, "мир")]]
     assert pickle.loads(pickle.dumps(named.job)).encoding == "cp1251"
     for name in ("klingon", "hex", "", "a\0"):
         with pytest.raises(dl.ParameterError, match="encoding: expected the name of a text encoding"):
@@ -140,15 +134,14 @@ UNREADABLE = {
     "gzip, but truncated": (SAVED["gzip"][:-3], None),
     "bzip2, but truncated": (SAVED["bzip2"][:-9], None),
     "xz, but truncated or damaged": (SAVED["xz"][:30] + bytes(40), None),
-    "zstd": (b"\x28\xb5\x2f\xfd\x20\x01\x09\0\0a", None),
+    "zstd, but truncated": (b"\x28\xb5\x2f\xfd\x20\x01\x09\0", None),
     "zip archive": (archive("zip"), None),
     "tar archive": (archive("tar"), None),
-    "starts as UTF-16, but is truncated": (SAVED["utf-16"][:-1], None),
-    "UTF-16 or UTF-32 without": ("мир вам\n".encode("utf-16-le"), None),
-    "UTF-32 without": ("to be\n".encode("utf-32-le"), None),
-    "binary": (random.Random(1).randbytes(200), None),
-    "binary or compressed": (zlib.compress(SALES.encode()), None),
-    "not valid UTF-8: .*0xe9": (SAVED["latin-1"], "utf8"),
+    "not UTF-16 text in line 3": (SAVED["utf-16"][:-1], None),
+    'encoding="utf-16-le"': ("мир вам\n".encode("utf-16-le"), None),
+    "not UTF-8 text": (random.Random(1).randbytes(200), None),
+    "not UTF-8 text in line 1": (zlib.compress(SALES.encode()), None),
+    'encoding="cp1252"': (SALES.encode("latin-1"), "utf8"),
 }
 
 
@@ -164,7 +157,7 @@ def test_the_input_limit_applies_after_decompression(monkeypatch):
     monkeypatch.setattr(inputs, "MAX_INPUT_BYTES", 1_000)
     packed = gzip.compress(b"x" * 600)
     assert dl.Job("identity").local({"a": packed}).records == [1]
-    with pytest.raises(dl.ParameterError, match="b decompresses to more than the 400 bytes"):
+    with pytest.raises(dl.ParameterError, match="b has more than the 400 bytes"):
         dl.Job("identity").local({"a": packed, "b": packed})
 
 

@@ -84,7 +84,7 @@ class ServerOptions:
         self.addresses = "localhost" if "localhost" in given else None
         self._read_commands(given, nodes)
         self.warm_up: float = given.get("warm_up", 5)
-        self.plan = self._read_plan(given["plan"]) if "plan" in given else None
+        self.plan = self._read_plan(given["plan"], given.get("encoding")) if "plan" in given else None
 
     def with_fresh_client(self) -> ServerOptions:
         """Return a copy whose Python client is loaded again, so that its globals keep nothing of an earlier run."""
@@ -93,9 +93,9 @@ class ServerOptions:
             fresh.client = _python_client(self._client_text, self.operations)
         return fresh
 
-    def _read_plan(self, path: str) -> dl.Plan:
+    def _read_plan(self, path: str, encoding: str | None) -> dl.Plan:
         try:
-            plan = dl.Plan.load(path)
+            plan = dl.Plan.load(path, encoding=encoding)
         except (OSError, dl.DistlabError) as error:
             raise ParameterError("plan", problem=f"cannot read {path}: {error}") from None
         steps = () if plan.schedule is None else plan.schedule.steps
