@@ -19,6 +19,5 @@ pub mod schedules;
 pub mod serial;
 pub mod staleness;
 pub mod store;
-pub mod text;
 pub mod versions;
 pub mod volumes;

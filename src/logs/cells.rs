@@ -77,6 +77,11 @@ impl Cells {
         self.texts().map(|text| text.trim_ascii().parse().unwrap_or(f64::NAN)).collect()
     }
 
+    /// Returns `true` if a cell contains a comma.
+    pub fn has_comma(&self) -> bool {
+        memchr::memchr(b',', self.text.as_bytes()).is_some()
+    }
+
     /// Returns whether each cell is neither empty nor a dash.
     pub fn are_present(&self) -> Vec<bool> {
         self.texts().map(|text| !matches!(text, "" | "-")).collect()

@@ -19,11 +19,13 @@ const SUBSTITUTE: char = '\x1f';
 /// The defect of a row.
 #[non_exhaustive]
 pub struct BadRow {
-    /// Its cells if it has too few or too many, and `None` if it has a stray quote or a cell that is too long.
+    /// Its cells if it has too few or too many, or is another header. `None` if it has a stray quote or a cell
+    /// that is too long.
     pub cells: Option<Vec<String>>,
 }
 
-/// A parser for some columns of the rows below the header. It leaves out empty rows and comments.
+/// A parser for some columns of the rows below the header. It leaves out empty rows, comments, and
+/// repetitions of the header.
 pub struct Csv {
     splitter: Splitter,
     columns: Vec<usize>,
@@ -32,6 +34,8 @@ pub struct Csv {
     /// The index of the cell with the time.
     time: usize,
     is_w3c: bool,
+    /// The names of the columns, which are empty without a header.
+    header: Vec<String>,
     /// The lines of a row whose quote is still open.
     pending: String,
 }
@@ -47,6 +51,7 @@ impl Csv {
             starts_with_time,
             time: 0,
             is_w3c: false,
+            header: Vec::new(),
             pending: String::new(),
         }
     }
@@ -55,6 +60,22 @@ impl Csv {
     #[must_use]
     pub fn with_layout(self, time: usize, is_w3c: bool) -> Self {
         Self { time, is_w3c, ..self }
+    }
+
+    /// Sets the names of the columns, by which the headers of joined files are recognized.
+    #[must_use]
+    pub fn with_header(self, header: Vec<String>) -> Self {
+        Self { header, ..self }
+    }
+
+    /// Returns `true` if the current row has no time, but the name of the column of times.
+    fn is_header(&self) -> bool {
+        let row = &self.splitter.row;
+        !row.text(self.time).bytes().any(|byte| byte.is_ascii_digit())
+            && self
+                .header
+                .get(self.time)
+                .is_some_and(|name| !name.is_empty() && row.texts().any(|text| text.trim() == name))
     }
 
     /// Returns `true` if a line has all cells and a time when its quotes are plain characters.
@@ -98,7 +119,11 @@ impl Csv {
         {
             return Ok(());
         }
-        if row.len() < least || !(width..row.len()).all(|index| is_blank(row.text(index))) {
+        let is_header = self.is_header();
+        if is_header && row.texts().map(str::trim).eq(self.header.iter().map(String::as_str)) {
+            return Ok(());
+        }
+        if is_header || row.len() < least || !(width..row.len()).all(|index| is_blank(row.text(index))) {
             return Err(BadRow { cells: Some(row.texts().map(str::to_owned).collect()) });
         }
         if self.is_w3c && row.len() < width {

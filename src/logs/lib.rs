@@ -29,7 +29,9 @@ pub struct Batch {
     pub columns: Vec<Cells>,
     /// The number of lines that are neither blank nor rows.
     pub skipped: usize,
-    /// The line number and the text of the first of those.
+    /// The number of those that may be requests in another format.
+    pub skipped_requests: usize,
+    /// The line number and the text of the first skipped line.
     pub first_skipped: Option<(i64, String)>,
     /// The line number and the defect of a row that ended the reading.
     pub error: Option<(i64, csv::BadRow)>,
@@ -85,11 +87,21 @@ impl Batch {
                 }
             } else if !line.trim().is_empty() {
                 batch.skipped += 1;
+                batch.skipped_requests += usize::from(may_be_request(line));
                 batch.first_skipped.get_or_insert_with(|| (number, line.to_owned()));
             }
         }
         batch
     }
+}
+
+/// Returns `true` if a line starts like a JSON object or names an HTTP method. An error message of nginx only
+/// repeats a request that has a line of its own.
+fn may_be_request(line: &str) -> bool {
+    let is_method = |word| matches!(word, "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS");
+    line.starts_with("{\"")
+        || line.split(|letter: char| !letter.is_ascii_alphabetic()).any(is_method)
+            && !line.contains(", request: \"")
 }
 
 /// Splits a text at LF, CRLF and CR.

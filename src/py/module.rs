@@ -17,6 +17,7 @@ mod core_module {
             PyChannel, PyGo, PyMutex, PyRequest, PyRwMutex, PyShared, PyVariable, PyWaitGroup,
         },
         concurrency::{run::PyRun, schedule_tasks},
+        files::Decompressor,
         hashing::assignment::{chord_fingers, chord_route, ring_assignment},
         hashing::merkle::{
             MerkleTree, merkle_hashed, merkle_positions, merkle_sorted, merkle_splits, merkle_verify,
@@ -26,7 +27,7 @@ mod core_module {
         hashing::ring::plan::{transfer_times, transfers},
         hashing::strategies::{Partitions, dynamo_loads},
         history::PyHistory,
-        logs::{LabelEncoder, LogParser, PyCells, ZstdDecoder},
+        logs::{LabelEncoder, LogParser, PyCells},
         membership::{membership_change, quorum_index, quorum_vote},
         membership::{votes_distribution, votes_minimal_quorums, votes_tolerated_failures},
         memory::allocation::{PyContiguous, PyPaged},

@@ -6,14 +6,13 @@ import codecs
 import io
 import os
 import re
-import zlib
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
 from importlib import import_module
 from itertools import chain, islice
 from typing import Any
 
-from .._core import LogParser, ZstdDecoder
+from .._core import Decompressor, LogParser
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from ._platform import HAS_THREADS
 from ._room import require
@@ -28,16 +27,16 @@ _SIGNATURE_BYTES = 512
 _UNCHECKED_BYTES = 1 << 21
 """The size up to which a text is read without a look at the free memory."""
 
-_CHUNKS_WITHOUT_THREAD = 8
-"""A reader that only inspects the start of a file takes fewer chunks than this."""
+_CHUNKS_AHEAD = 4
+"""The number of chunks that a thread decompresses at once. A look at the start of a file needs no thread."""
 
 _COMPRESSIONS = {
-    "gzip": ("gzip", rb"\x1f\x8b\x08"),
+    "gzip": (None, rb"\x1f\x8b\x08"),
     "bzip2": ("bz2", rb"BZh[1-9](?:1AY&SY|\x17rE8P\x90)"),
     "xz": ("lzma", rb"\xfd7zXZ\0"),
     "zstd": (None, rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18"),
 }
-"""For each format, the module of the standard library that reads it, and the first bytes of a file."""
+"""For each format, the standard module that reads it, unless the native module does, and the first bytes of a file."""
 
 _UNSUPPORTED = {
     "compressed with LZ4; decompress it with `lz4 -d`": rb"\x04\x22\x4d\x18",
@@ -109,6 +108,7 @@ class TextFile:
         self.name = name or own_name
         self._source, self._encoding = source, checked_encoding(encoding)
         self._parameter, self._error_class = parameter, error
+        self._is_compressed = False  # known after the first chunk
         self._errors = "surrogatepass" if allows_surrogates else "strict"
 
     def read(self, limit: int) -> str:
@@ -121,16 +121,16 @@ class TextFile:
 
     def utf8(self) -> ChunkReader:
         """Return the text as a stream of UTF-8, for a native reader."""
-        return self._stream(text.encode(errors="backslashreplace") for text in self.chunks())
+        return self._stream(map(_as_utf8, self._decoded(self._content(), keeps_ascii=True)))
 
     def binary(self) -> ChunkReader:
         """Return the decompressed bytes as a stream, for the native reader of a format that is no text."""
-        return self._stream(chunk.encode() if isinstance(chunk, str) else chunk for chunk in self._content())
+        return self._stream(map(_as_utf8, self._content()))
 
     def _stream(self, chunks: Iterator[bytes]) -> ChunkReader:
-        # The read of a pipe may never return, and a user's file object may belong to this thread.
-        has_thread = HAS_THREADS and self._is_path and os.path.isfile(self._source)
         first = next(chunks, b"")  # so that a missing file is an error at once
+        # The read of a pipe may never return, and a user's file object may belong to this thread.
+        has_thread = HAS_THREADS and self._is_compressed and self._is_path and os.path.isfile(self._source)
         return ChunkReader(chain([first], _read_ahead(chunks) if has_thread else chunks))
 
     def _error(self, problem: str, line: int | None = None) -> ParameterError:
@@ -147,6 +147,7 @@ class TextFile:
             for kind, (module_name, signature) in _COMPRESSIONS.items():
                 if isinstance(first, bytes) and re.match(signature, first):
                     first, rest = _with_start(self._decompressed(chain([first], rest), kind, module_name))
+                    self._is_compressed = True
                     break
             for kind, signature in _UNSUPPORTED.items():
                 if isinstance(first, bytes) and re.match(signature, first):
@@ -168,12 +169,9 @@ class TextFile:
         module = None if module_name is None else import_module(module_name)  # some builds lack bz2 or lzma
         source = ChunkReader(chunks)
         try:
-            if module is None:
-                yield from _zstd_chunks(source)
-                return
-            with module.open(source) as file:
-                yield from iter(lambda: file.read(_CHUNK), b"")
-        except (OSError, EOFError, zlib.error, getattr(module, "LZMAError", OSError)) as error:
+            file = Decompressor(kind, source) if module is None else module.open(source)
+            yield from iter(lambda: file.read(_CHUNK), b"")
+        except (OSError, EOFError, getattr(module, "LZMAError", OSError)) as error:
             if source.has_failed:
                 raise
             raise self._error(f"is compressed with {kind}, but truncated or damaged: {error}") from None
@@ -189,7 +187,8 @@ class TextFile:
                 checked = size + size // 2
             yield chunk
 
-    def _decoded(self, chunks: Iterator[Any]) -> Generator[str, None, None]:
+    def _decoded(self, chunks: Iterator[Any], *, keeps_ascii: bool = False) -> Generator[Any, None, None]:
+        """Yield the text. With ``keeps_ascii``, chunks of ASCII may stay bytes, which saves a native reader 8 %."""
         first = next(chunks, "")
         if isinstance(first, str):
             yield from filter(None, chain([first.removeprefix("\ufeff")], chunks))
@@ -197,14 +196,19 @@ class TextFile:
         stated = next((name for name, marks in _MARKS.items() if first.startswith(marks)), self._encoding)
         encoding = stated or "utf-8"
         decoder, line, last = codecs.getincrementaldecoder(encoding)(self._errors), 1, ""
+        has_lines = True  # whether all lines so far were counted
         for number, chunk in enumerate(chain([first], chunks, [b""])):
             state = decoder.getstate()
+            if keeps_ascii and number and chunk and encoding == "utf-8" and not state[0] and chunk.isascii():
+                has_lines = False
+                yield chunk
+                continue
             try:
                 text = decoder.decode(chunk, final=not chunk)
             except UnicodeError as error:
                 decoder.setstate(state)
                 line += _line_breaks(_valid_start(error, chunk, decoder), after=last)
-                raise self._not_text(encoding, line) from None
+                raise self._not_text(encoding, line if has_lines else None) from None
             if number == 0:
                 text = text.removeprefix("\ufeff")
                 if stated is None and (zero := _ZERO_IN_FIRST_LINE.match(text)):
@@ -213,10 +217,11 @@ class TextFile:
                 line, last = line + _line_breaks(text, after=last), text[-1]
                 yield text
 
-    def _not_text(self, encoding: str, line: int, example: str = "cp1252") -> ParameterError:
+    def _not_text(self, encoding: str, line: int | None, example: str = "cp1252") -> ParameterError:
         example = "latin-1" if encoding == example else example  # in which all bytes are valid
         advice = f'save it as UTF-8, or pass its encoding, such as encoding="{example}" (--encoding for a command)'
-        return self._error(f"is not {encoding.upper()} text in line {line}; {advice}", line)
+        place = "" if line is None else f" in line {line}"
+        return self._error(f"is not {encoding.upper()} text{place}; {advice}", line)
 
 
 class ChunkReader(io.RawIOBase):
@@ -241,23 +246,16 @@ class ChunkReader(io.RawIOBase):
         return self._current.read(size)
 
 
+def _as_utf8(chunk: str | bytes) -> bytes:
+    return chunk.encode(errors="backslashreplace") if isinstance(chunk, str) else chunk
+
+
 def _with_start(chunks: Iterator[Any]) -> tuple[Any, Iterator[Any]]:
     """Return a first chunk that is long enough for any signature, unless the file is shorter, and the other chunks."""
     first = next(chunks, b"")
     while len(first) < _SIGNATURE_BYTES and (more := next(chunks, None)):
         first += more
     return first, chunks
-
-
-def _zstd_chunks(file: ChunkReader) -> Iterator[bytes]:
-    decoder, data, has_ended = ZstdDecoder(), b"", False
-    while (data := data or file.read(_CHUNK)) or not has_ended:
-        chunk, used, has_ended = decoder.decode(data)
-        if not (chunk or used or has_ended):
-            raise EOFError("it ends within a frame")
-        data = data[used:]
-        if chunk:
-            yield chunk
 
 
 def _line_breaks(text: str, after: str) -> int:
@@ -279,20 +277,19 @@ def _valid_start(error: UnicodeError, chunk: bytes, decoder: codecs.IncrementalD
 
 
 def _read_ahead(chunks: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield the chunks, while a second thread reads and decompresses the next one."""
-    process = os.getpid()
-    yield from islice(chunks, _CHUNKS_WITHOUT_THREAD)
-    if not (chunk := next(chunks, b"")):
+    """Yield the chunks, while a second thread decompresses the next ones."""
+    yield from islice(chunks, _CHUNKS_AHEAD)
+    if not (ready := list(islice(chunks, 1))):
         return
     from concurrent.futures import ThreadPoolExecutor  # slow to import, and only needed for large files
 
-    thread = ThreadPoolExecutor(1, "distlab-read")
+    thread, process = ThreadPoolExecutor(1, "distlab-read"), os.getpid()
     try:
-        while chunk:
-            pending = thread.submit(next, chunks, b"")
-            yield chunk
+        while ready:
+            pending = thread.submit(lambda: list(islice(chunks, _CHUNKS_AHEAD)))
+            yield from ready
             if os.getpid() != process:  # the child has no such thread, and would wait forever
                 raise OSError("the file was opened before this process was forked: open it again in this process")
-            chunk = pending.result()
+            ready = pending.result()
     finally:
         thread.shutdown(wait=False)  # the garbage collector may run this on that very thread

@@ -100,13 +100,13 @@ class Scores:
         for heading, cell in cells.items():
             self.rows[index][self.header.index(heading)] = str(cell)
 
-    def write(self) -> None:
+    def write(self, *, is_marked: bool) -> None:
         """Replace the file. All cells but integers are quoted, so that a spreadsheet keeps them as text."""
         text = io.StringIO()
         writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
         for row in (self.header, *self.rows):
             writer.writerow(int(cell) if re.fullmatch("0|[1-9][0-9]{0,19}", cell) else cell for cell in row)
-        write_whole(self.out / SCORES, text.getvalue().encode())
+        write_whole(self.out / SCORES, text.getvalue().encode("utf-8-sig" if is_marked else "utf-8"))
 
     def _path_cell(self, submission: Path) -> str:
         """Return a path relative to the folder around the output, so that the course's folder may move."""
@@ -118,7 +118,7 @@ def record(graded: Graded, out: Path, settings: Settings, encoding: str | None) 
     with _locked(out):
         scores = Scores.read(out, settings, encoding)
         scores.put(graded)
-        scores.write()
+        scores.write(is_marked=encoding is not None)  # a byte order mark overrules --encoding at the next reading
 
 
 @contextmanager

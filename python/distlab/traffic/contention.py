@@ -39,7 +39,7 @@ class Overlaps:
         self.requests = trace
         # Reading with speed= has scaled the times, but not the durations.
         self.times = np.rint(trace._nanoseconds * trace._speed).astype(np.int64)
-        latencies = trace._responses()["replied_ns"] - trace._nanoseconds
+        latencies = trace._durations_ns()
         self.ends = self.times if trace._has_end_times else self.times + latencies
         # The part of a latency beyond the cost was spent earlier, as in the queue of a proxy.
         self.starts = self.ends - np.rint(trace.costs * units.SECOND).astype(np.int64)

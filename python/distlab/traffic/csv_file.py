@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from itertools import groupby
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, groupby
 from operator import itemgetter
 from typing import Any
 
+import numpy as np
+
 from .._core import Cells, LogParser
-from ..errors import DistlabError
 from .columns import AUTO, find_columns, is_guess, is_usual, matches
+from .measurements import YCSB, YCSB_TITLE
 from .records import Batch, Column, FileRecords
-from .statuses import source_of
+from .statuses import Source, source_of
 from .text import Text
 from .times import is_time
 
@@ -25,6 +27,9 @@ _DELIMITERS = (",", ";", "\t", "|", " ")
 _DECIMAL_COMMA = re.compile(r"\s*\d+,\d+\s*[a-zµμ]*\s*")
 _COMMENT = re.compile(r"#[^\r\n]*")
 
+_WITHOUT_COLUMN = {role: f"{role}=None" for role in ("key", "kind", "client", "cost", "status")}
+_WITHOUT_COLUMN["duration"] = "logged_at='start'"
+
 _Header = tuple[list[str], int, str]
 """The names of the columns, the number of lines before the first request, and the delimiter."""
 
@@ -32,10 +37,12 @@ _Header = tuple[list[str], int, str]
 class CsvFile(FileRecords):
     """The rows of a CSV file. The names in ``header`` are empty if the file has none."""
 
-    def __init__(self, text: Text, wanted: Mapping[str, Any], delimiter: str | None) -> None:
+    def __init__(self, text: Text, wanted: Mapping[str, Any], delimiter: str | None, decimal: str | None) -> None:
         super().__init__(text)
         found = named_header(text.head, wanted["time"], delimiter) or self._other_header(wanted["time"], delimiter)
-        self.header, self.header_lines, self._delimiter = found
+        names, self.header_lines, self._delimiter = found
+        self.header = _without_title(names)
+        self._may_have_decimal_commas = self._delimiter == ";" and decimal is None
         if not any(self.header) and len(self.header) > 1 and wanted["time"] == AUTO:
             hint = "add one such as 'time,key', or give the positions of the columns, as in time=0, key=1"
             problem = "the file has several columns and no header, and is no log in a known format (see log_format=)"
@@ -43,7 +50,7 @@ class CsvFile(FileRecords):
         wanted = {**wanted, "time": 0} if self.header == [""] and wanted["time"] == AUTO else wanted
         self.positions = find_columns(self.header, wanted, f" of {self.name}")
         self._wanted, self._names = wanted, self.header  # the names of the current header, which a file may replace
-        self.format = f"CSV {'with' if any(self.header) else 'without'} a header"
+        self.format = f"CSV {'with' if any(self.header) else 'without'} a header" if self.header == names else YCSB
         self._header_line = text.head[self.header_lines - 1] if self.header_lines else ""
         self._is_w3c = self._header_line.startswith("#Fields:")
         if self._is_w3c:
@@ -57,7 +64,7 @@ class CsvFile(FileRecords):
             or (role != "cost" and (self._is_w3c or wanted[role] != AUTO or not is_guess(self.header[position], role)))
         ]
         self._roles = self.positions
-        self._unusual_count = self._first_unusual = 0
+        self._short_lines: list[int] = []
         self._decimal_commas: set[str] = set()
         self._first_points: dict[str, tuple[int, str]] = {}
 
@@ -65,17 +72,28 @@ class CsvFile(FileRecords):
         has_comments = self._is_w3c or 0 in (self._roles["time"], self._roles.get("date"))
         least_width = max(self._roles.get(role, 0) for role in self._required) + 1
         widths, time = (least_width, len(self._names)), self._roles["time"]
-        return LogParser.csv(self._delimiter, list(positions), widths, has_comments, time, self._is_w3c)
+        header = [] if self._is_w3c else self._names
+        return LogParser.csv(self._delimiter, list(positions), widths, has_comments, time, self._is_w3c, header)
 
     def inspect(self, line: int, text: str) -> None:
-        self._unusual_count += 1
-        self._first_unusual = self._first_unusual or line
+        if self._is_w3c:  # the row lacks a field, so its values may be in the wrong columns
+            self._short_lines.append(line)
+            self.skip(line, text, requests=1)
+        elif self.swallowed is None:
+            self.swallowed = (
+                f"line {line} has a quoted cell with lines that may be part of its text, or further rows between stray "
+                "quotes"
+            )
 
     def batches(self) -> Iterator[Batch]:
         count = 0
-        for lines, cells in self._under_each_header():
-            count += len(lines)
-            for role in cells if self._delimiter == ";" else ():
+        for lines, found in self._under_each_header():
+            absent = {role: Cells(["-"] * len(lines)) for role in self.positions.keys() - found.keys()}
+            batch = Batch(lines, found | absent)
+            count += len(batch.places)
+            lines, cells = batch.filtered(~np.isin(batch.places, self._short_lines)) if self._short_lines else batch
+            self._short_lines.clear()
+            for role in cells if self._may_have_decimal_commas else ():
                 if role.startswith("duration") and self.positions[role] == self.positions.get("cost"):
                     cells[role] = cells["cost"]
                 elif role.startswith(("time", "cost", "duration", "latency")):
@@ -83,22 +101,23 @@ class CsvFile(FileRecords):
             yield Batch(lines, cells)
         if not count:
             raise self.text.error(self.header_lines, "the file has a header, but no requests")
-        if self._unusual_count:
-            defect = "have a quoted cell with lines that look like further rows, perhaps because of stray quotes"
-            defect = "have too few fields, so their values may be in the wrong columns" if self._is_w3c else defect
-            counts = f"{self._unusual_count:,} of {count:,} rows"
-            self.doubts += (f"{self.name}: {counts} {defect}; the first is line {self._first_unusual}",)
 
     def _under_each_header(self) -> Iterator[Batch]:
-        """Yield the rows. A header that is a comment may be followed by others, as in joined or reconfigured logs."""
-        if not self._header_line.startswith("#"):
-            yield from super().batches()
-            return
-        for (line, names), blocks in groupby(self._blocks_with_headers(), itemgetter(0)):
-            self._adopt(line, names)
-            for lines, cells in self._parsed(map(itemgetter(1), blocks), self._roles):
-                yield Batch(lines, {role: cells.get(role) or Cells(["-"] * len(lines)) for role in self.positions})
+        """Yield the rows. A joined or reconfigured log has further headers, which are comments if the first is."""
+        if self._header_line.startswith("#"):
+            for (line, names), blocks in groupby(self._blocks_with_headers(), itemgetter(0)):
+                self._adopt(line, names)
+                yield from self._rows(map(itemgetter(1), blocks))
+        else:
+            yield from self._rows(self.text.blocks(self.header_lines))
         self._names, self._roles = self.header, self.positions  # for the samples
+
+    def _rows(self, blocks: Iterator[tuple[int, str]]) -> Iterator[Batch]:
+        """Yield the rows of some blocks, and follow the headers among them that are no comments."""
+        remaining: Iterable[tuple[int, str]] = blocks
+        while header := (yield from self._parsed(remaining, self._roles)):
+            self._adopt(header.line, header.names)
+            remaining = chain([(header.line + 1, header.rest)], blocks)
 
     def _blocks_with_headers(self) -> Iterator[tuple[tuple[int, list[str]], tuple[int, str]]]:
         """Yield blocks of text, each after the line number and the names of the header that applies to it."""
@@ -119,29 +138,32 @@ class CsvFile(FileRecords):
             yield current, (line, block[start:])
 
     def _adopt(self, line: int, names: list[str]) -> None:
-        """Find the chosen columns in another header, and warn of those that only one of the headers has."""
+        """Find the chosen columns in another header, and doubt those that only one of the headers has."""
         chosen = {role: self.header[position] for role, position in self.positions.items()}
         self._names, self._roles = names, {role: names.index(name) for role, name in chosen.items() if name in names}
         if names == self.header:  # which may repeat a name
             self._roles = self.positions
         if lacking := [name for role, name in chosen.items() if role in ("time", "date") and name not in names]:
             raise self.text.error(line, f"this header has no field {lacking[0]!a}, so its requests have no times")
-        changes = [f"drops {name!a}" for name in dict.fromkeys(chosen.values()) if name not in names]
+        changes = {role: f"drops {name!a}" for role, name in chosen.items() if name not in names}
         absent = [role for role, name in self._wanted.items() if name == AUTO and role not in chosen]
-        changes += [f"adds {names[it]!a}" for role in absent for it in matches(names, role, AUTO)[:1]]
+        changes |= {role: f"adds {names[it]!a}" for role in absent for it in matches(names, role, AUTO)[:1]}
         if not any(role.startswith("status") for role in chosen):
-            changes += [f"adds {name!a}" for name in names if source_of(name) is not None][:1]
-        if changes and not self.doubts:
-            self.doubts = (
-                f"{self.name}: the header in line {line} {' and '.join(changes)}. The first header decides which "
-                "columns are read, and absent values count as missing; read each part of the file by itself",
-            )
+            statuses = [name for name in names if source_of(name) not in (None, Source.RELATED)]
+            changes |= {"status": f"adds {statuses[0]!a}"} if statuses else {}
+        for role, change in changes.items():
+            option = _WITHOUT_COLUMN.get(role.rstrip("0123456789"))
+            advice = "read each part by itself" + (f", or pass {option}" if option else "")
+            self.doubt_column(role, f"the header in line {line} {change}, so only some requests have it; {advice}")
 
-    def bad_row(self, line: int, cells: list[str] | None) -> DistlabError:
+    def later_header(self, line: int, cells: list[str] | None) -> list[str]:
         if cells is None:
-            return self.text.error(line, "this row is not valid CSV, perhaps because of a stray quote")
+            raise self.text.error(line, "this row is not valid CSV, perhaps because of a stray quote")
+        names, time = [cell.strip() for cell in cells], self._names[self._roles["time"]]
+        if time and time in names and not self._is_w3c and not any(map(is_time, names)):
+            return _without_title(names)
         problem = f"expected {len(self._names)} columns separated by {self._delimiter!r}, got {len(cells)}"
-        return self.text.error(line, problem, value=self._delimiter.join(cells))
+        raise self.text.error(line, problem, value=self._delimiter.join(cells))
 
     def _with_decimal_points(self, role: str, lines: Column, cells: Column) -> Column:
         """Replace the decimal commas that spreadsheets write together with semicolons."""
@@ -190,6 +212,10 @@ def named_header(head: Sequence[str], time: Any, delimiter: str | None) -> _Head
         if any(it < len(below) and is_time(below[it]) for it in matches(cells, "time", time)):
             return cells, number + 1, separator
     return None
+
+
+def _without_title(names: list[str]) -> list[str]:
+    return [YCSB_TITLE.sub("", name) for name in names]
 
 
 def _titles(head: Sequence[str], delimiter: str | None) -> tuple[list[str], list[tuple[int, str, list[str]]]]:

@@ -49,8 +49,8 @@ class EndTimes:
     ----------
     description : str
         What the times mean, for the assumptions of the trace.
-    warnings : list of str
-        The doubts so far.
+    warnings : dict of str to list of str
+        The warnings so far, by kind.
     total : int or None
         The position of a column with the durations of whole requests, if neither this object nor the costs use it.
     """
@@ -71,7 +71,7 @@ class EndTimes:
         is_settled = self._is_given or positions or name.startswith(_STARTS) or _START.match(name)
         if not is_settled:
             if not (is_time_named or records.is_http) and (start := _start_column(records)) is not None:
-                self._report_earlier(start)
+                self._doubt_column(start)
             elif stated is None and not self._is_end and (sign := _sign_of_ends(records, name, candidates)):
                 self._doubt(sign)
 
@@ -95,11 +95,12 @@ class EndTimes:
             raise ParameterError("logged_at", "end", '"start"', problem)
         return [records.positions["cost"]]
 
-    def _report_earlier(self, start: Any) -> None:
+    def _doubt_column(self, start: Any) -> None:
         self._is_guess = False
-        self.warnings["assumed arrivals"].append(
-            f"{self._records.name}: {self._time!a} is taken as the arrival of each request, but {start!a} is "
-            f"earlier; pass time={start!a} to use that, or time={self._time!a} to confirm"
+        self._records.doubt(
+            "times",
+            f"the arrival of each request may be {self._time!a}, or {start!a}, which is earlier; pass "
+            f"time={self._time!a} or time={start!a}",
         )
 
     def add(self, batch: Batch, costs: CostColumn | None) -> None:
@@ -133,8 +134,13 @@ class EndTimes:
         positions = [records.positions[role] for role in self._columns]
         label = " or ".join(map(records.label, positions))
         if self._columns and np.isnan(seconds).all():
-            if self._is_given or not records.is_blank(positions[0]):
-                self._give_up(f"no request has a value in {label}")
+            problem = f"no request has a value in {label}"
+            if self._is_given:
+                self._give_up(problem)
+            elif not records.is_blank(positions[0]):  # the ends are all that the log has, so there is no choice
+                self.warnings["assumed arrivals"].append(
+                    f"{records.name} has end times, which are used as arrivals (logged_at='start' says so): {problem}"
+                )
             self._columns = {}
         if not self._columns:
             self.description += ", used as its arrival" if self._is_end else ""
@@ -149,7 +155,7 @@ class EndTimes:
         return np.asarray(np.rint(np.minimum(seconds, _MAX_DURATION_NS, out=seconds), out=seconds), np.int64)
 
     def check_order(self, times: Nanoseconds, seconds: NDArray[np.float64]) -> None:
-        """Warn if the first lines contradict a guess: a server writes its lines in the order in which requests end."""
+        """Doubt a guess that the first lines contradict: a server writes them in the order in which requests end."""
         if not self._is_guess or not self._records.is_log:
             return
         logged = times[:ORDER_ROWS] / units.SECOND
@@ -174,15 +180,15 @@ class EndTimes:
         if self._is_given:
             raise ParameterError("logged_at", "end", '"start"', problem)
         self._columns = {}
-        self.warnings["assumed arrivals"].append(
-            f"{self._records.name} has end times, which are used as arrivals (logged_at='start' says so): {problem}"
-        )
+        advice = "to take the ends of the requests as their arrivals, pass logged_at='start'"
+        self._records.doubt("times", f"its times are ends, but no duration can be subtracted: {problem}; or {advice}")
 
     def _doubt(self, reason: str) -> None:
         self._is_guess = False
-        self.warnings["assumed arrivals"].append(
-            f"{self._records.name}: {self._time!a} is taken as the {'end' if self._is_end else 'start'} of each "
-            f"request, but {reason}; pass logged_at='end' to subtract the durations, or logged_at='start' not to"
+        self._records.doubt(
+            "times",
+            f"{self._time!a} may be the start or the end of each request, since {reason}; pass logged_at='end' to "
+            "subtract the durations, or logged_at='start' not to",
         )
 
 

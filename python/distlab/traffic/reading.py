@@ -7,14 +7,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from itertools import compress, islice
+from itertools import islice
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._core import Cells
 from ..errors import AssumptionWarning, DistlabError, ParameterError, TraceError, warn
 from ..errors._warn import one_call
 from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
@@ -26,8 +25,10 @@ from .format_strings import log_format_of
 from .formatted_log import FormattedLog, aws_format
 from .json_lines import JsonLines, is_json_document, is_json_line
 from .labels import LabelColumn, folded, kind_names, renamed
-from .records import MAX_ROWS, Batch, Column, FileRecords, Records
+from .measurements import request_filter
+from .records import MAX_ROWS, Batch, Column, FileRecords, Records, as_cells
 from .responses import Responses
+from .separators import Separators
 from .spreading import grid_of, spread_out, tick_of
 from .statuses import success_values
 from .text import opened
@@ -37,6 +38,10 @@ __all__ = ["Options", "fields_of", "file_records"]
 
 _TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
 _WORK_NAMES = ("cost", "costs", "work", "servicetime")
+_NUMERIC_ROLES = ("time", "cost", "duration", "latency")
+
+_LOST_LINES, _LOST_SHARE = 2, 0.05
+"""A file is refused if more lines than both of these look like requests, but cannot be read. Its ends may be cut."""
 
 
 class Options(NamedTuple):
@@ -51,6 +56,8 @@ class Options(NamedTuple):
     logged_at: str | None = None
     status: str | int | None = AUTO
     successes: frozenset[str] | None = None
+    decimal: str | None = None
+    skips_malformed: bool = False
 
     @classmethod
     def of(
@@ -64,6 +71,8 @@ class Options(NamedTuple):
         logged_at: Any = None,
         status: Any = AUTO,
         success: Any = None,
+        decimal: Any = None,
+        malformed: Any = None,
     ) -> Options:
         """Validate the arguments of :class:`distlab.RequestTrace`."""
         if spread is not None:
@@ -82,12 +91,14 @@ class Options(NamedTuple):
             None if logged_at is None else units.choice(logged_at, "logged_at", ("start", "end")),
             status,
             None if success is None else success_values(success),
+            None if decimal is None else units.exact_choice(decimal, "decimal", (".", ",")),
+            malformed is not None and units.choice(malformed, "malformed", ("skip",)) == "skip",
         )
 
 
 @contextmanager
 def file_records(
-    path: Any, wanted: Mapping[str, Any], delimiter: Any, encoding: Any, log_format: Any = None
+    path: Any, wanted: Mapping[str, Any], delimiter: Any, encoding: Any, log_format: Any, decimal: str | None
 ) -> Iterator[Records]:
     """Open a file, and yield a reader for the format of its first lines."""
     if delimiter is not None and (
@@ -111,7 +122,7 @@ def file_records(
                 yield FormattedLog(text, wanted, aws)
                 return
             found = next(filter(None, formats), None) if isinstance(wanted["time"], str) else None
-        yield CsvFile(text, wanted, delimiter) if found is None else found(text, wanted)
+        yield CsvFile(text, wanted, delimiter, decimal) if found is None else found(text, wanted)
 
 
 @one_call
@@ -123,7 +134,6 @@ def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Optio
     fields = reader.finish()
     for kind, texts in reader.warnings.items():
         warn(RuntimeWarning, kind, *texts)
-    warn(AssumptionWarning, "irregular rows", *records.doubts)
     for kind, texts in reader.ends.warnings.items():
         warn(AssumptionWarning, kind, *texts)
     return fields
@@ -133,21 +143,13 @@ def _is_date(cell: Any) -> bool:
     return is_timestamp(cell if isinstance(cell, str) else str(cell)[:10])
 
 
-def _filtered(column: Column, keep: NDArray[np.bool_]) -> Column:
-    return column.filtered(keep) if isinstance(column, Cells) else list(compress(column, keep))
-
-
-def _as_cells(column: Column) -> Cells:
-    if isinstance(column, Cells):
-        return column
-    return Cells(str(cell).encode(errors="backslashreplace").decode() for cell in column)
-
-
 class _Reader:
     """Collects the batches of one source. Its warnings wait until the end, since an error would make them noise."""
 
     def __init__(self, records: Records, wanted: Mapping[str, Any] | None, options: Options) -> None:
         self.records, self.options, self.is_arrays = records, options, wanted is None
+        self.request_filter = None if wanted is None else request_filter(records, wanted, options.status)
+        self.separators: dict[int, Separators] = {}  # by position
         self.names = {role: records.header[it] for role, it in records.positions.items()}
         self.auto = {role for role, it in (wanted or {}).items() if isinstance(it, str) and it == AUTO}
         self.guessed = {
@@ -190,9 +192,11 @@ class _Reader:
         """Append the requests of a batch."""
         for position, (role, count) in self.late.items():
             self.late[position] = role, count + sum(not is_missing(it) for it in batch.cells[f"unread{position}"])
-        places, cells = self._requests(batch)
+        places, cells = self._requests(self.request_filter(batch) if self.request_filter else batch)
         if not len(places):
             return
+        if not (self.is_arrays or self.records.is_http):
+            self._remove_separators(cells)
         self.count += len(places)
         if self.count > MAX_ROWS:
             raise ParameterError("path", self.records.name, f"a file of at most {MAX_ROWS:,} requests")
@@ -226,6 +230,7 @@ class _Reader:
     def finish(self) -> dict[str, Any]:
         """Return the fields of the trace."""
         self._report_skipped()
+        self._doubt_separators()
         times, first_reading = self.times.finish(self.options.origin)
         costs = self._seconds()
         durations = self.ends.durations(self.options.cost_unit, has_costs=costs is not None)
@@ -233,7 +238,7 @@ class _Reader:
             self.ends.check_order(times, costs if durations is None else durations[:ORDER_ROWS] / units.SECOND)
         order = np.argsort(times, kind="stable")
         times = times[order]
-        self._report_assumed_seconds(times)
+        self._doubt_seconds(times)
         interval = self._interval(times, first_reading)
         if interval and "time" in self.auto and "msec" in map(self.records.header.__getitem__, self.records.unused()):
             self.warnings["rounded times"].append(
@@ -276,12 +281,14 @@ class _Reader:
         if fields.keys() & {"_costs", "_latencies"}:  # without durations, nothing depends on the outcomes
             for kind, texts in self.responses.warnings.items():
                 self.warnings[kind] += texts
-        self._report_late(fields)
+        self._doubt_late(fields)
 
     def _reading_fields(self, fields: Mapping[str, Any]) -> dict[str, Any]:
         """Return the fields that tell how the source was read: what is certain, assumed or guessed."""
         found: dict[str, Any] = {"_is_log": self.records.is_log}
         found["_meant"] = tuple(f"{role}s" for role in ("key", "kind") if self._is_meant(role, fields))
+        if doubts := self._doubts():
+            found["_doubts"] = doubts
         if not self.is_arrays:
             found["_assumed"] = self._assumptions(fields)
         is_found = "_costs" in fields and "cost" in self.auto and not self.records.is_log
@@ -289,12 +296,18 @@ class _Reader:
             found["_doubtful_costs"] = str(self.names["cost"])
         return found | {"_guessed": tuple(sorted(f"{it}s" for it in self.guessed if fields.get(f"_{it}s")))}
 
+    def _doubts(self) -> dict[str, str]:
+        """Return the doubts, except those about the columns that the user has left out."""
+        declined = ("outcomes",) if self.options.status is None else ()
+        return {part: problem for part, problem in self.records.doubts.items() if part not in declined}
+
     def _latency_fields(
         self, costs: NDArray[np.float64] | None, durations: Nanoseconds | None, order: NDArray[np.intp]
     ) -> dict[str, Any]:
         """Return the fields that tell when each request was in progress, as far as the source has that."""
         name, fields = self.names.get("cost"), dict[str, Any]()
         is_duration = is_usual(name, "cost") and plain_name(name, "cost") not in _WORK_NAMES
+        is_duration |= self.records.positions.get("cost") in self.records.durations
         if costs is not None and not self.is_arrays and (is_duration or self.records.is_http):
             fields["_has_logged_costs"] = True
         if self.options.speed != 1:
@@ -365,10 +378,10 @@ class _Reader:
         places, cells = batch
         is_open = self.has_request_lines is None and "key" in self.guessed and not self.records.is_http
         if is_open and (first := [it for it in islice(cells["key"], 1_000) if not is_missing(it)]):
-            self.has_request_lines = bool(2 * _as_cells(first).split_requests()[0].are_present().sum() >= len(first))
+            self.has_request_lines = bool(2 * as_cells(first).split_requests()[0].are_present().sum() >= len(first))
         keep, shown = np.ones(len(places), bool), dict(cells)
         if self.has_request_lines:
-            methods, cells["key"] = _as_cells(cells["key"]).split_requests()
+            methods, cells["key"] = as_cells(cells["key"]).split_requests()
             keep = methods.are_present()
             if "kind" in self.auto and "kind" not in self.names:
                 cells["kind"] = methods
@@ -376,14 +389,31 @@ class _Reader:
         if self.records.is_log and not self.records.is_http:
             # Servers also log events that are no requests. Those have a time, but neither a key nor a kind.
             for roles in filter(None, ({"time"}, cells.keys() & {"key", "kind"})):
-                keep &= np.any([_as_cells(cells[role]).are_present() for role in roles], axis=0)
+                keep &= np.any([as_cells(cells[role]).are_present() for role in roles], axis=0)
         if keep.all():
             return batch
         row = int(keep.argmin())
         fields = {self.names[role]: it[row] for role, it in shown.items() if role in ("time", "key", "kind")}
         text = ", ".join(f"{name}={it or '-'}" for name, it in fields.items())
-        self.records.skip(places[row], text, len(keep) - int(keep.sum()))
-        return Batch(np.asarray(places)[keep], {role: _filtered(it, keep) for role, it in cells.items()})
+        is_lost = ~keep & ~as_cells(cells["time"]).are_present()
+        is_lost &= np.any([as_cells(cells[role]).are_present() for role in cells.keys() & {"key", "kind"}], axis=0)
+        self.records.skip(places[row], text, len(keep) - int(keep.sum()), int(is_lost.sum()))
+        return batch.filtered(keep)
+
+    def _remove_separators(self, cells: dict[str, Column]) -> None:
+        """Turn numbers such as ``1,250.75`` into plain ones. A column with two roles stays one object."""
+        plain: dict[int, Column] = {}
+        for role in [role for role in cells if role.startswith(_NUMERIC_ROLES)]:
+            if (position := self.records.positions[role]) not in plain:
+                separators = self.separators.setdefault(position, Separators(self.options.decimal))
+                plain[position] = separators.removed(cells[role])
+            cells[role] = plain[position]
+
+    def _doubt_separators(self) -> None:
+        for role, position in self.records.positions.items():
+            separators = self.separators.get(position) if role.startswith(_NUMERIC_ROLES) else None
+            if separators is not None and (problem := separators.doubt()):
+                self.records.doubt_column(role, f"in {self.records.label(position)}, {problem}")
 
     def _with_dates(self, dates: Column, times: Column) -> Column:
         """Join a column of dates and one of times of day."""
@@ -405,8 +435,15 @@ class _Reader:
         return self.labels[role]
 
     def _report_skipped(self) -> None:
-        records = self.records
+        """Warn of the rows that are no requests, and refuse a file that seems to have requests that are not read."""
+        records, advice = self.records, "or pass malformed='skip' to leave those lines out"
+        if records.swallowed and not self.options.skips_malformed:
+            raise TraceError(
+                "path", records.name, problem=f"{records.name}: {records.swallowed}; correct the quotes, {advice}"
+            )
         if records.first_skipped is None:
+            if not self.count:
+                raise TraceError("path", records.name, problem=f"{records.name} has no requests: {records.no_requests}")
             return
         place, text = records.first_skipped
         text = text if len(text) <= 120 else f"{text[:117]}..."
@@ -415,23 +452,32 @@ class _Reader:
             raise TraceError("path", records.name, problem=f"no line of {records.name} is a request; {example}")
         rows = "lines" if isinstance(records, FileRecords) else "rows"
         counts = f"{records.skipped:,} of {records.skipped + records.merged + self.count:,} {rows}"
+        lost = 0 if records.is_postgres else records.skipped_requests  # DELETE is also a word of SQL
+        if lost > max(_LOST_LINES, _LOST_SHARE * (lost + self.count)) and not self.options.skips_malformed:
+            problem = (
+                f"{records.name}: {counts} cannot be read, and {lost:,} of those may be requests in another format; "
+                f"{example}. Read each format by itself, {advice}"
+            )
+            raise TraceError("path", records.name, problem=problem, line=int(place))
         self.warnings["skipped lines"].append(f"{records.name}: skipped {counts} that are no requests; {example}")
 
-    def _report_late(self, fields: Mapping[str, Any]) -> None:
+    def _doubt_late(self, fields: Mapping[str, Any]) -> None:
         for position, (role, count) in self.late.items():
             if count and fields.get(f"_{role}s") is None:
-                self.warnings["unused column"].append(
-                    f"{self.records.name}: {count:,} values of {self.records.label(position)} are not used as {role}s, "
-                    f"since the first rows have none; move a row with one to the top, or pass {role}=None"
+                self.records.doubt_column(
+                    role,
+                    f"{count:,} values of {self.records.label(position)} may be {role}s, but the first rows have none; "
+                    f"move a row with one to the top to read them, or pass {role}=None",
                 )
 
-    def _report_assumed_seconds(self, times: Nanoseconds) -> None:
-        """Warn of sorted times without a unit that span more than a day, since they are often milliseconds."""
+    def _doubt_seconds(self, times: Nanoseconds) -> None:
+        """Doubt sorted times without a unit that span more than a day, since they are often milliseconds."""
         days = int(times[-1] - times[0]) / (24 * UNITS["h"])
         if self.times.assumes_seconds and days > 1 and not self.is_arrays and self.names["time"] != "seconds":
-            self.warnings["assumed unit"].append(
-                f"{self.records.name}: {self.names['time'] or 'time'!r} is taken as seconds, so the trace spans "
-                f"{days:,.1f} days; pass unit='s' to confirm that, or another unit, such as unit='ms'"
+            self.records.doubt(
+                "times",
+                f"the trace spans {days:,.1f} days if {self.names['time'] or 'time'!r} is in seconds, and "
+                f"{days * 86.4:,.0f} s if it is in milliseconds; pass unit='s', unit='ms' or another unit",
             )
 
     # -- coarse times -------------------------------------------------------------------------------------
@@ -485,9 +531,10 @@ class _Reader:
         known = next((word for word, length in UNITS.items() if length == unit), f"{units.seconds(unit):g} s each")
         self.cost_unit = known if self.costs.has_plain_numbers() else "durations"
         if others := self.records.other_costs:
-            self.warnings["guessed column"].append(
-                f"{self.records.name}: the first of several unnamed decimals is taken as the cost; pass cost={name!r} "
-                f"to confirm that, pass log_format=, or choose a later one: {', '.join(map(repr, others))}"
+            self.records.doubt(
+                "costs",
+                f"each line has several unnamed decimals that may be its cost; pass cost={name!r} for the first, "
+                f"a later one ({', '.join(map(repr, others))}), or log_format=",
             )
         missing = np.isnan(costs)
         is_found = "cost" in self.auto and self.options.cost_unit is None
@@ -508,21 +555,24 @@ class _Reader:
             return self.options.cost_unit
         of_format = self.records.units.get(name)
         if of_format == "s" and not self.records.is_http and not unit_in(name) and not costs.look_like_seconds(name):
-            self.warnings["assumed unit"].append(
-                f"{self.records.name}: {name!r} is taken as seconds, but its numbers are whole or large; pass "
-                "cost_unit='s' to confirm that, or another unit, such as cost_unit='ms' or 'ns'"
+            self.records.doubt(
+                "costs",
+                f"{name!r} is usually in seconds, but its numbers are whole or large; pass cost_unit='s', or another "
+                "unit, such as cost_unit='ms' or 'ns'",
             )
         if of_format == "s" and self.records.is_http and name == "duration" and "cost" in self.auto:  # Apache's %T
-            self.warnings["rounded costs"].append(
-                f"{self.records.name}: 'duration' is rounded down to whole seconds, so shorter requests cost nothing; "
-                "pass cost='duration' to confirm that, or cost=None"
+            self.records.doubt(
+                "costs",
+                "'duration' is rounded down to whole seconds, so shorter requests would cost nothing; pass "
+                "cost='duration' to accept that, or cost=None",
             )
         if unit := "s" if self.is_arrays else unit_in(name) or of_format:
             return UNITS[unit]
         if name == UNNAMED_INTEGER and self.records.is_http:
-            self.warnings["assumed unit"].append(
-                f"{self.records.name}: the number at the end of each line is taken as the cost in microseconds, as "
-                "Apache's %D is; pass cost_unit='us' to confirm that, another unit, or cost=None"
+            self.records.doubt(
+                "costs",
+                "the number at the end of each line may be a duration in microseconds, as Apache's %D is, or have "
+                "another unit or meaning; pass cost_unit='us', another unit, or cost=None",
             )
             return UNITS["us"]
         if costs.look_like_seconds(name):

@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import io
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import compress, islice
 from typing import Any, NamedTuple
 
+import numpy as np
 from numpy.typing import NDArray
 
 from .._core import Cells, LogParser
 from ..errors import DistlabError
 from .text import Text
 
-__all__ = ["MAX_ROWS", "Batch", "Column", "FileRecords", "Records"]
+__all__ = ["MAX_ROWS", "Batch", "Column", "FileRecords", "LaterHeader", "Records", "as_cells"]
 
 MAX_ROWS = 20_000_000
 """The maximum number of requests in a trace."""
+
+_PARTS: dict[str, tuple[str, ...]] = {role: (f"{role}s",) for role in ("key", "kind", "client", "cost")}
+_PARTS |= {"status": ("outcomes",), "latency": ("latencies",), "duration": ("times", "latencies")}
+"""The parts of a trace that depend on the column with each role. Other roles decide the times."""
 
 Column = Sequence[Any] | NDArray[Any] | Cells
 
@@ -25,6 +32,35 @@ class Batch(NamedTuple):
 
     places: Column
     cells: dict[str, Column]
+
+    def filtered(self, keep: NDArray[np.bool_]) -> Batch:
+        """Return the rows for which ``keep`` is true."""
+        if keep.all():
+            return self
+        return Batch(
+            np.asarray(self.places)[keep], {role: _filtered(cells, keep) for role, cells in self.cells.items()}
+        )
+
+
+class LaterHeader(NamedTuple):
+    """The header of a file that was joined to another: its line number, its names, and the rest of its block."""
+
+    line: int
+    names: list[str]
+    rest: str
+
+
+def _filtered(column: Column, keep: NDArray[np.bool_]) -> Column:
+    if isinstance(column, Cells):
+        return column.filtered(keep)
+    return column[keep] if isinstance(column, np.ndarray) else list(compress(column, keep))
+
+
+def as_cells(column: Column) -> Cells:
+    """Return a column as text."""
+    if isinstance(column, Cells):
+        return column
+    return Cells(str(cell).encode(errors="backslashreplace").decode() for cell in column)
 
 
 class Records:
@@ -58,10 +94,16 @@ class Records:
         The reason why the cost column cannot be used, if the format gives one.
     other_costs : sequence of str
         The unnamed columns that look like costs as much as the one that was guessed.
-    doubts : tuple of str
-        The warnings about what was assumed.
+    doubts : mapping of str to str
+        For each part of the trace that has two readings, the message with which its use is refused.
+    swallowed : str or None
+        A description of the rows that seem to contain further rows.
+    no_requests : str
+        The reason why a source without requests has none, if no row was skipped.
     skipped, first_skipped
         The number of rows so far that are no requests, and the place and text of the first.
+    skipped_requests : int
+        The number of those that may be requests in another form.
     merged : int
         The number of rows that are part of another row's request.
     known_columns : int or None
@@ -86,8 +128,10 @@ class Records:
     durations: Sequence[int] = ()
     cost_error: DistlabError | None = None
     other_costs: Sequence[str] = ()
-    doubts: tuple[str, ...] = ()
-    skipped = merged = 0
+    doubts: Mapping[str, str] = {}
+    swallowed: str | None = None
+    no_requests = "it has only other rows"
+    skipped = skipped_requests = merged = 0
     known_columns: int | None = None
     awaited: str | None = None
     on_new_column: Callable[[int], None]
@@ -125,8 +169,18 @@ class Records:
         """Return the error for a cell."""
         raise NotImplementedError  # pragma: no cover
 
-    def skip(self, place: int, text: str, count: int = 1) -> None:
-        """Count rows that are no requests, given the first of them."""
+    def doubt(self, part: str, problem: str) -> None:
+        """Refuse any use of the times, keys, kinds, clients, costs, latencies or outcomes. The first reason stays."""
+        self.doubts = {part: f"{self.name}: {problem}", **self.doubts}
+
+    def doubt_column(self, role: str, problem: str) -> None:
+        """Refuse the use of all that depends on the column with this role."""
+        for part in _PARTS.get(role.rstrip("0123456789"), ("times",)):
+            self.doubt(part, problem)
+
+    def skip(self, place: int, text: str, count: int = 1, requests: int = 0) -> None:
+        """Count rows that are not read, given the first of them, and how many of them may be requests."""
+        self.skipped_requests += requests
         self.skipped += count
         if self.first_skipped is None or place < self.first_skipped[0]:
             self.first_skipped = place, text.strip()
@@ -156,8 +210,10 @@ class FileRecords(Records):
     def batches(self) -> Iterator[Batch]:
         return self._parsed(self.text.blocks(self.header_lines), self.positions)
 
-    def _parsed(self, blocks: Iterable[tuple[int, str]], roles: Mapping[str, int]) -> Iterator[Batch]:
-        """Yield the rows of some blocks of text, in which the columns have the positions ``roles``."""
+    def _parsed(
+        self, blocks: Iterable[tuple[int, str]], roles: Mapping[str, int]
+    ) -> Generator[Batch, None, LaterHeader | None]:
+        """Yield the rows of some blocks, up to another header. The columns have the positions ``roles``."""
         positions = sorted(set(roles.values()))
         parser = self.parser(positions)
         for line, block in blocks:
@@ -171,16 +227,19 @@ class FileRecords(Records):
                 parser = self.parser(positions := sorted(set(roles.values())))
                 columns = parser.parse(block, line)[1]
             if first_skipped is not None:
-                self.skip(*first_skipped, skipped)
-            if bad_row is not None:
-                raise self.bad_row(*bad_row)
+                self.skip(*first_skipped, *skipped)
+            names = [] if bad_row is None else self.later_header(*bad_row)
             yield Batch(places, {role: columns[positions.index(position)] for role, position in roles.items()})
+            if bad_row is not None:
+                rest = islice(io.StringIO(block, newline=""), bad_row[0] + 1 - line, None)
+                return LaterHeader(bad_row[0], names, "".join(rest))
+        return None
 
     def inspect(self, line: int, text: str) -> None:
         """Take note of a row that the parser finds unusual. Its new fields are appended to ``header``."""
 
-    def bad_row(self, line: int, cells: list[str] | None) -> DistlabError:
-        """Return the error for a row that a parser refuses. Only that of CSV files does."""
+    def later_header(self, line: int, cells: list[str] | None) -> list[str]:
+        """Return the names in a row that the parser of CSV files refuses, or raise an error if it is no header."""
         raise NotImplementedError  # pragma: no cover
 
     def where(self, place: int) -> str:

@@ -25,6 +25,7 @@ from .statuses import (
     UNKNOWN,
     UNREADABLE,
     UPSTREAM,
+    WORD,
     Source,
     StatusColumn,
     are_termination_states,
@@ -53,8 +54,8 @@ class Responses:
         The positions of the columns that gave the outcomes.
     description : str
         Those columns, or the doubtful one that was left out, for the assumptions of the trace.
-    warnings : list of str
-        The cells and columns that could not be used.
+    warnings : dict of str to list of str
+        The cells and columns that could not be used, by kind.
     """
 
     def __init__(self, records: Records, total: int | None, status: Any, successes: frozenset[str] | None) -> None:
@@ -150,7 +151,7 @@ class Responses:
         is_settled = bool(codes) or (bool(sure) and not are_errors and rows[sure[0]].any())
         for position, meanings in rows.items():
             if position not in sure and (not is_settled or columns[position].source in _VERDICTS):
-                self._report_unsure(position, meanings, is_http=is_http)
+                self._doubt_unsure(position, meanings, is_http=is_http)
         if not self.used:
             return None
         self.description = f"column {' and '.join(map(records.label, self.used))}"
@@ -158,9 +159,11 @@ class Responses:
             self.description += f" (success: {', '.join(map(ascii, sorted(self._successes)))})"
         found = self._combined(rows, verdicts)
         self._report_cells(rows, int(np.count_nonzero(found == ABSENT)))
+        for position in self.used:
+            self._doubt_texts(position, rows[position], found)
         for position, meanings in rows.items():
             if position != self.used[0] and position not in verdicts:
-                self._report_conflict(position, meanings, found, is_sure=position in sure)
+                self._doubt_conflict(position, meanings, found, is_sure=position in sure)
         return np.frombuffer(found.tobytes().translate(OUTCOMES), np.uint8)
 
     def _combined(self, rows: dict[int, NDArray[np.uint8]], verdicts: list[int]) -> NDArray[np.uint8]:
@@ -170,7 +173,7 @@ class Responses:
             other = rows[position]
             is_replaced = found == ABSENT
             if position in verdicts:
-                is_bad = (other == FAILED) | (other == UNKNOWN) | (other == MESSAGE)
+                is_bad = (other == FAILED) | (other == UNKNOWN) | (other >= MESSAGE)
                 is_replaced |= (is_bad & ((found == OK) | (found == REJECTED))) | (found == UNREADABLE)
             if self._statuses[position].source == Source.TERMINATION:  # a response of 500 also ends normally
                 is_replaced &= is_bad
@@ -188,8 +191,10 @@ class Responses:
         values = f"{records.label(position)} ({column.examples()})"
         if self._successes is not None:
             if not column.has("declared"):
-                self.warnings["assumed outcomes"].append(
-                    f"{records.name}: no value of {values} is among those of success="
+                records.doubt(
+                    "outcomes",
+                    f"no value of {values} is among those of success=, so either all requests have failed, or it "
+                    "lacks a value; correct it, or leave it out if the meaning of the values is certain",
                 )
         elif not is_sure and column.forms.keys() != {"blank"}:
             problem = f"it is not clear which values of {values} mean success; list them with success=[...]"
@@ -205,21 +210,26 @@ class Responses:
                     f"({self._statuses[position].examples()}); the outcome of such a request is unknown, unless "
                     "another column tells it"
                 )
-            count = np.count_nonzero(rows[position] == MESSAGE)
-            if count >= 10 and 2 * count > self._count and position != self._named:  # they may say "no error"
-                self.warnings["assumed outcomes"].append(
-                    f"{records.name}: {count:,} of {self._count:,} requests count as failed for text such as "
-                    f"{self._statuses[position].forms['text'][:40]!a}; pass status={records.label(position)} to "
-                    "confirm that, and success=[...] for any values that mean success"
-                )
         if absent and not self._is_history:
             self.warnings["unknown outcomes"].append(
                 f"{records.name}: {absent:,} of {self._count:,} requests have no value in "
                 f"{' or '.join(map(records.label, self.used))}; their outcome is unknown"
             )
 
-    def _report_unsure(self, position: int, meanings: NDArray[np.uint8], *, is_http: bool) -> None:
-        """Warn of a column that seems to hold outcomes, but whose values have no certain reading."""
+    def _doubt_texts(self, position: int, meanings: NDArray[np.uint8], found: NDArray[np.uint8]) -> None:
+        """Doubt unknown text in a column of errors: a single word that decides an outcome, or that of most rows."""
+        texts = np.count_nonzero(meanings >= MESSAGE)
+        is_usual = texts >= 10 and 2 * texts > self._count and position != self._named
+        if texts and (is_usual or ((meanings == WORD) & (found == WORD)).any()):
+            label, text = self._records.label(position), self._statuses[position].example_of(WORD)
+            self._records.doubt(
+                "outcomes",
+                f"{text} in {label} may be a failure or a success; pass status={label} with the values that mean "
+                f"success, such as success=[''] or success=['', {text}]",
+            )
+
+    def _doubt_unsure(self, position: int, meanings: NDArray[np.uint8], *, is_http: bool) -> None:
+        """Doubt a column that seems to hold outcomes, but whose values have no certain reading."""
         column, label = self._statuses[position], self._records.label(position)
         is_likely = column.has("2xx", "success")
         if column.source == Source.RELATED and not self.used:  # "code" or "result" may hold any numbers
@@ -234,28 +244,29 @@ class Responses:
             is_likely = True
         if is_likely:
             self.description = self.description or f"none; pass status={label} with success=[...]"
-            self.warnings["unused column"].append(
-                f"{self._records.name}: the {np.count_nonzero(meanings != ABSENT):,} values of {label} "
-                f"({column.examples()}) are not used as statuses, since their meaning is not certain"
-                f"{'' if self.used else ', so every request counts as a success'}. Pass status={label} with "
-                "success=[...], the values that mean success, or "
-                f"status={self._records.label(self.used[0]) if self.used else None}"
+            other = self._records.label(self.used[0]) if self.used else None
+            self._records.doubt(
+                "outcomes",
+                f"the {np.count_nonzero(meanings != ABSENT):,} values of {label} ({column.examples()}) may or may not "
+                f"record failures; pass status={label} with success=[...], the values that mean success, or "
+                f"status={other} to ignore them",
             )
 
-    def _report_conflict(
+    def _doubt_conflict(
         self, position: int, meanings: NDArray[np.uint8], found: NDArray[np.uint8], *, is_sure: bool
     ) -> None:
-        """Warn of a second column that has failures where the first has successes. A proxy may retry its upstream's."""
+        """Doubt a second column that has failures where the first has successes. A proxy may retry its upstream's."""
         first, second = map(self._records.label, (self.used[0], position))
         is_bad = meanings == FAILED
         if is_sure:
-            is_bad |= (meanings == MESSAGE) | (meanings == UNKNOWN)
+            is_bad |= (meanings >= MESSAGE) | (meanings == UNKNOWN)
         elif self._statuses[position].source != Source.ERROR:
             return
         if not UPSTREAM.search(second) and (count := np.count_nonzero(is_bad & (found == OK))):
-            self.warnings["assumed outcomes"].append(
-                f"{self._records.name}: {count:,} of {self._count:,} requests count as successes by {first}, but not "
-                f"by {second}; pass status={first} to confirm that, or status={second}"
+            self._records.doubt(
+                "outcomes",
+                f"{count:,} of {self._count:,} requests are successes by {first}, but not by {second}; pass "
+                f"status={first} or status={second}",
             )
 
     def seconds(

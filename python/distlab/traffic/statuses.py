@@ -19,16 +19,19 @@ from .records import Column
 
 __all__ = [
     *("ABSENT", "FAILED", "MESSAGE", "OK", "OUTCOMES", "REJECTED", "UNKNOWN", "UNREADABLE", "UPSTREAM", "Source"),
-    *("STATE", "StatusColumn", "are_termination_states", "source_of", "success_values"),
+    *("STATE", "WORD", "StatusColumn", "are_termination_states", "source_of", "success_values"),
 ]
 
-OK, FAILED, UNKNOWN, ABSENT, UNREADABLE, REJECTED, MESSAGE = range(7)
+OK, FAILED, UNKNOWN, ABSENT, UNREADABLE, REJECTED, MESSAGE, WORD = range(8)
 """The meanings of a cell. The first three are the outcomes of a workload's requests.
 
 ``REJECTED`` is a response such as 404. ``MESSAGE`` is text in a column of errors that does not itself name a failure.
+``WORD`` is such text without a space, which may as well be a remark on a success, such as ``cached``.
 """
 
-OUTCOMES = bytes.maketrans(bytes([ABSENT, UNREADABLE, REJECTED, MESSAGE]), bytes([UNKNOWN, UNKNOWN, OK, FAILED]))
+OUTCOMES = bytes.maketrans(
+    bytes([ABSENT, UNREADABLE, REJECTED, MESSAGE, WORD]), bytes([UNKNOWN, UNKNOWN, OK, FAILED, FAILED])
+)
 """The table that translates meanings to outcomes."""
 
 
@@ -183,6 +186,10 @@ class StatusColumn:
         """Return some values for a message: unreadable ones, if there are any."""
         return ", ".join(ascii(text[:40]) for text in self.unreadable or islice(self._known, 3))
 
+    def example_of(self, meaning: int) -> str:
+        """Return a recent value with a meaning, for a message."""
+        return ascii(next((text for text, own in self._known.items() if own == meaning), self.forms["text"])[:40])
+
     def meanings(self) -> NDArray[np.uint8]:
         """Return the meaning of each row."""
         return np.concatenate(self._parts)
@@ -220,7 +227,7 @@ class StatusColumn:
         if self.unreadable or (has("letter") and has("blank") and not has("true")):  # "F" among blanks may be "failed"
             return False
         marks = tuple(f"{cell} " for cell, meaning in self._known.items() if meaning == OK and cell.strip())
-        texts = (cell for cell, meaning in self._known.items() if meaning == MESSAGE)
+        texts = (cell for cell, meaning in self._known.items() if meaning >= MESSAGE)
         # Text may be a further flag, another word for success, or a success with a remark.
         if has("text") and (has("success", "letter", "true") or any(text.startswith(marks) for text in texts)):
             return False
@@ -311,7 +318,7 @@ def _error(cell: str, text: str) -> tuple[str, int]:
     is_denied = _NO_FAILURE.search(" ".join(words)) and not (is_failure and len(words) > 3)
     if is_denied or re.fullmatch(r"\?+|-?\d*[.,]\d+(e-?\d+)?", text):  # a fraction is the error of a measurement
         return "other", UNREADABLE
-    return ("failure", FAILED) if is_failure else ("text", MESSAGE)
+    return ("failure", FAILED) if is_failure else ("text", MESSAGE if " " in text else WORD)
 
 
 def _termination(state: str) -> tuple[str, int]:

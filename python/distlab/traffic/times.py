@@ -258,7 +258,11 @@ def _read(cells: Sequence[Any] | NDArray[Any]) -> tuple[NDArray[Any], str]:
         return _dates(Cells(cell.isoformat() if isinstance(cell, date) else str(cell) for cell in cells))
     if isinstance(first, time) or (isinstance(first, str) and _CLOCK.fullmatch(first)):
         return _times_of_day(cells), "time of day"
-    return _durations(cells, units.SECOND), "duration"
+    try:
+        return _durations(cells, units.SECOND), "duration"
+    except BadCell:
+        _durations(cells, 0)  # blame text that is no time, and not a timestamp that is too large as a duration
+        raise
 
 
 def _ticks(cells: NDArray[Any]) -> Nanoseconds:

@@ -134,6 +134,9 @@ class RequestTrace(Savable):
     _latencies: ClassVar[bytes | None] = None  # None if the costs are the only durations
     _outcomes: ClassVar[bytes | None] = None
 
+    # For each part with two readings, such as "costs", the message that refuses its use. Copies keep them.
+    _doubts: ClassVar[Mapping[str, str]] = {}
+
     # The simulator's columns of costs and priorities, by name. Only the copy that a pool replays has them.
     _demands: ClassVar[Mapping[str, list[Any]]] = {}
     _speed: ClassVar[float] = 1.0  # the factor by which the recorded times were divided
@@ -186,13 +189,16 @@ class RequestTrace(Savable):
         encoding: str | None = None,
         log_format: str | None = None,
         logged_at: Literal["start", "end"] | None = None,
+        decimal: Literal[".", ","] | None = None,
+        malformed: Literal["skip"] | None = None,
     ) -> Self:
         r"""Read a trace of at most 20,000,000 requests from an access log, JSON lines or a CSV file.
 
-        The content tells the format (nginx, ingress-nginx, Apache, Envoy, HAProxy, Caddy, AWS load balancers, JSON
-        lines, CSV) and the compression (gzip, bzip2, xz, zstd). The trace prints its :attr:`assumptions`. A warning
-        counts the lines of a log that are no requests. In a CSV file, titles above the header, empty rows and comments
-        that start with ``#`` are ignored, and a single column needs no header.
+        The content tells the format (nginx, ingress-nginx, Apache, Envoy, HAProxy, Caddy, AWS load balancers, k6,
+        YCSB, JSON lines, CSV) and the compression (gzip, bzip2, xz, zstd). The trace prints its :attr:`assumptions`. If
+        a column has two plausible readings, any use of it raises an error that names the option to choose one. A
+        warning counts the lines of a log that are no requests. In a CSV file, titles above the header, empty rows and
+        comments that start with ``#`` are ignored, headers may recur, and a single column needs no header.
 
         Parameters
         ----------
@@ -210,7 +216,7 @@ class RequestTrace(Savable):
             The separator of a CSV file. By default the comma, semicolon, tab, bar or space of the header. With
             semicolons, numbers may have a decimal comma.
         encoding : str, optional
-            By default UTF-8, or UTF-16 after a byte order mark.
+            The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
         log_format : str, optional
             The format string of nginx, Apache, Envoy or HAProxy, or its whole directive from the configuration file. It
             has at most 200 variables. Those of nginx keep their names as columns.
@@ -218,6 +224,10 @@ class RequestTrace(Savable):
             The moment of a request that its time records; by default that of the format, or else the start. An arrival
             is the end minus the duration: a column such as ``request_time`` or ``duration``, or else that of the costs.
             A missing duration is taken as the median of the others, with a warning.
+        decimal : {".", ","}, optional
+            The character before the fraction of a number. It is only needed if no cell tells what ``1,250`` means.
+        malformed : {"skip"}, optional
+            Leave out lines that look like requests but cannot be read, even if they are more than 5 % of the requests.
 
         Raises
         ------
@@ -226,8 +236,8 @@ class RequestTrace(Savable):
 
         Notes
         -----
-        Fields are found in the first 1,000 lines. Statuses are also read if they begin later, and a warning counts
-        later keys, kinds or costs that are not. Costs are milliseconds for Envoy and HAProxy, seconds for nginx and
+        Fields are found in the first 1,000 lines. Statuses are also read if they begin later; the use of
+        later keys, kinds or costs is refused. Costs are milliseconds for Envoy and HAProxy, seconds for nginx and
         Caddy, and microseconds for Apache's ``%D``. A cost of -1 is missing. If nginx lists the times of several tries,
         the last one counts. PostgreSQL's ``parse``, ``bind`` and ``execute`` lines of one query make one request, with
         the sum of their durations and the time of the last.
@@ -247,10 +257,12 @@ class RequestTrace(Savable):
         "end of each request, minus 'request_time' (s)"
         """
         options = _deferred.log_reading.Options.of(
-            unit, origin, speed, rename, cost_unit, spread, logged_at, status, success
+            unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal, malformed
         )
         wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
-        with _deferred.log_reading.file_records(path, wanted, delimiter, encoding, log_format) as records:
+        with _deferred.log_reading.file_records(
+            path, wanted, delimiter, encoding, log_format, options.decimal
+        ) as records:
             return cls._made_of(_deferred.log_reading.fields_of(records, wanted, options))
 
     @classmethod
@@ -273,6 +285,7 @@ class RequestTrace(Savable):
         spread: bool | Duration | None = None,
         rename: Mapping[str, str] | None = None,
         logged_at: Literal["start", "end"] | None = None,
+        decimal: Literal[".", ","] | None = None,
     ) -> Self:
         """Read a trace from a table in memory.
 
@@ -288,7 +301,7 @@ class RequestTrace(Savable):
             pair of columns with the date and the time of day.
         status : str or int, optional
             The column with the outcomes for :meth:`summary` and :meth:`own_work`, or None for no statuses. ``"auto"``
-            takes a column with a usual name only if the meaning of its values is certain, and otherwise warns.
+            takes a column with a usual name only if the meaning of its values is certain; otherwise those two refuse.
         success : value or collection of values, optional
             The values of that column that mean success, in any case, such as ``["OK", "cached"]``, ``0`` or
             ``range(200, 400)``; ``""`` is a blank. Others are failures, except that blanks and timeouts keep their
@@ -296,7 +309,7 @@ class RequestTrace(Savable):
         unit, cost_unit, origin, speed, spread, rename
             As for :class:`RequestTrace`. By default a unit is that in the column's name, as in ``time_ms``. Without
             one, costs need ``cost_unit`` unless they are fractions of a second.
-        logged_at : {"start", "end"}, optional
+        logged_at, decimal : optional
             As for :meth:`read`.
 
         Notes
@@ -322,7 +335,7 @@ class RequestTrace(Savable):
         ([0.25, 0.5], ['/a', '/b'], [0.2, 0.08])
         """
         options = _deferred.log_reading.Options.of(
-            unit, origin, speed, rename, cost_unit, spread, logged_at, status, success
+            unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal
         )
         wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
         return cls._made_of(_deferred.log_reading.fields_of(Table(columns, wanted), wanted, options))
@@ -333,18 +346,22 @@ class RequestTrace(Savable):
 
     @property
     def keys(self) -> list[str] | None:
+        self._require("keys")
         return values(self._keys)
 
     @property
     def kinds(self) -> list[str] | None:
+        self._require("kinds")
         return values(self._kinds)
 
     @property
     def clients(self) -> list[str] | None:
+        self._require("clients")
         return values(self._clients)
 
     @property
     def costs(self) -> NDArray[np.float64] | None:
+        self._require("costs")
         return None if self._costs is None else np.frombuffer(self._costs, "<f8").astype(np.float64)
 
     @property
@@ -355,12 +372,13 @@ class RequestTrace(Savable):
     @property
     def latency(self) -> Latency | None:
         """The logged durations of whole requests in seconds, as in :attr:`Load.latency`; None without durations."""
-        return None if self._latencies is None and self._costs is None else self._logged_latency()
+        return self._logged_latency() if self._latencies is not None or self._has_costs else None
 
     def _logged_latency(self) -> Latency:
-        responses = self._responses()
-        columns = {"invoked": self.times, "completed": responses["replied_ns"] / units.SECOND, "status": self._statuses}
-        return Latency((responses["replied_ns"] - responses["called_ns"]) / units.SECOND, columns)
+        durations, columns = self._durations_ns(), dict[str, Any](status=self._statuses)
+        if "times" not in self._doubts:
+            columns |= {"invoked": self.times, "completed": (self._nanoseconds + durations) / units.SECOND}
+        return Latency(durations / units.SECOND, columns)
 
     def summary(
         self,
@@ -396,7 +414,8 @@ class RequestTrace(Savable):
         Raises
         ------
         ParameterError
-            If the trace has no durations, or the model has not run up to its last request.
+            If the trace has no durations, if they, the times or the statuses have two readings, or if the model has not
+            run up to the last request.
 
         Examples
         --------
@@ -464,15 +483,32 @@ class RequestTrace(Savable):
         """
         return own_work(self, cache, ttl, backend, cores, workers, by)
 
-    def _responses(self) -> dict[str, NDArray[Any]]:
-        """Return the times in nanoseconds of each request and of its response, and its outcome."""
+    def _require(self, part: str) -> None:
+        """Refuse the use of a part that has two readings."""
+        if problem := self._doubts.get(part):
+            raise ParameterError("trace", None, f"a trace whose {part} have one reading", problem)
+
+    @property
+    def _has_costs(self) -> bool:
+        return self._costs is not None or "costs" in self._doubts
+
+    def _durations_ns(self) -> Nanoseconds:
+        """Return the latency of each request in nanoseconds."""
+        self._require("latencies")
+        if self._latencies is None:
+            self._require("costs")
         if (latencies := self._latencies or self._costs) is None:
             raise ParameterError("trace", self, "a trace with durations, such as a log's request_time, or with costs")
-        replied = self._nanoseconds + np.rint(np.frombuffer(latencies, "<f8") * units.SECOND).astype(np.int64)
+        return np.rint(np.frombuffer(latencies, "<f8") * units.SECOND).astype(np.int64)
+
+    def _responses(self) -> dict[str, NDArray[Any]]:
+        """Return the times in nanoseconds of each request and of its response, and its outcome."""
+        replied = self._durations_ns() + self._nanoseconds
         return {"called_ns": self._nanoseconds, "replied_ns": replied, "outcome": self._statuses}
 
     @property
     def _statuses(self) -> NDArray[np.uint8]:
+        self._require("outcomes")
         return np.frombuffer(self._outcomes or bytes(len(self)), np.uint8)
 
     def _parts(self) -> dict[str, Any]:
@@ -494,6 +530,10 @@ class RequestTrace(Savable):
         )
         if "costs" in names and self._has_logged_costs and self._costs is not None:
             changes["_latencies"] = self._latencies or self._costs
+        if self._doubts:
+            changes["_doubts"] = {part: problem for part, problem in self._doubts.items() if part not in names}
+            if changes.get("_latencies") and self._latencies is None and "costs" in self._doubts:
+                changes["_doubts"]["latencies"] = self._doubts["costs"]
         if self._assumed:
             changes["_assumed"] = {topic: text for topic, text in self._assumed.items() if f"{topic}s" not in names}
             if "costs" in names and not changes.get("_latencies", self._latencies):
@@ -501,19 +541,23 @@ class RequestTrace(Savable):
         return self._made_of(vars(self) | changes | {"_guessed": tuple(it for it in self._guessed if it not in names)})
 
     def __len__(self) -> int:
-        return len(self._nanoseconds)
+        return len(self._times) // 8
 
     def __repr__(self) -> str:
-        counts = [(len(found[0]), it) for it in _COLUMNS if (found := self._recorded(it))]
+        counts = [(len(found[0]), it) for it in _COLUMNS if it not in self._doubts and (found := self._recorded(it))]
         details = [f"{count:,} {name if count > 1 else name[:-1]}" for count, name in counts]
-        if (costs := self.costs) is not None:
+        if "costs" not in self._doubts and (costs := self.costs) is not None:
             mean = float(costs.mean())
             details.append(
                 f"mean cost {units.number_text(mean * 1e3, 3)} ms" if mean < 0.9995 else f"mean cost {mean:,.2f} s"
             )
         if self._spread:
             details.append(f"times spread within {units.seconds(self._spread):g} s")
-        requests = f"{len(self):,} request{'s' if len(self) > 1 else ''} until {units.number_text(self.times[-1])} s"
+        requests = f"{len(self):,} request{'s' if len(self) > 1 else ''}"
+        if "times" not in self._doubts:
+            requests += f" until {units.number_text(self.times[-1])} s"
+        if self._doubts:
+            details.append(f"{' and '.join(sorted(self._doubts))} with two readings")
         assumed = "".join(
             f"\n  {topic}: {shorten(text, 160, placeholder=' ...')}" for topic, text in self._assumed.items()
         )
@@ -523,15 +567,18 @@ class RequestTrace(Savable):
 
     @property
     def _nanoseconds(self) -> Nanoseconds:
+        self._require("times")
         return np.frombuffer(self._times, "<i8")
 
     def _distinct(self, column: str) -> tuple[str, ...]:
         """Return the distinct values of a column; none if it was not recorded."""
+        self._require(column)
         labels = getattr(self, f"_{column}")
         return () if labels is None else tuple(labels[0])
 
     def _recorded(self, column: str) -> tuple[tuple[str, ...], NDArray[np.uint32]] | None:
         """Return the distinct values of a column as they were recorded, such as "GET", and the index for each row."""
+        self._require(column)
         labels = (self._recorded_kinds if column == "kinds" else None) or getattr(self, f"_{column}")
         return None if labels is None else (tuple(labels[0]), indices(labels))
 
@@ -598,14 +645,18 @@ class RequestTrace(Savable):
             mix[kind] += count
         return mix
 
-    def _to_data(self, clients: Sequence[str]) -> dict[str, Any]:
-        """Return the trace as data for the simulator, for a workload with these clients. Only a pool uses the costs."""
+    def _to_data(self, clients: Sequence[str], *, is_sampled: bool = False) -> dict[str, Any]:
+        """Return the trace as data for the simulator, for a workload with these clients. Only a pool uses the costs.
+
+        A workload that samples the requests at its own rate ignores their times.
+        """
+        times = np.frombuffer(self._times, "<i8") if is_sampled else self._nanoseconds
         known, recorded = {name: index for index, name in enumerate(clients)}, self._distinct("clients")
         free = sorted(set(known.values()) - {known.get(it) for it in recorded}) or list(known.values())
         others = {name: free[turn % len(free)] for turn, name in enumerate(it for it in recorded if it not in known)}
         places = np.array([known.get(it, others.get(it)) for it in recorded], dtype=np.int64)
         return {
-            "times": self._nanoseconds.tolist(),
+            "times": times.tolist(),
             "clients": places[indices(self._clients)].tolist(),
             "keys": indices(self._keys).tolist(),
             "distinct_keys": list(self._distinct("keys")),
@@ -627,7 +678,7 @@ class RequestTrace(Savable):
         kinds, usual = dict(zip(recorded.get("kinds") or (), self.kinds or (), strict=True)), kind_names(None)
         if rename := {name: it for name, it in kinds.items() if usual.get(folded(name), name) != it}:
             arguments.append(f"rename={rename!r}")
-        if (costs := self.costs) is not None:
+        if "costs" not in self._doubts and (costs := self.costs) is not None:
             arguments.append(f"costs={costs.tolist()!r}")
         if not np.diff(times).all():  # equal times must not be taken for rounded ones
             arguments.append("spread=False")

@@ -36,27 +36,11 @@ pub enum TraceError {
         /// A description of what was expected.
         allowed: &'static str,
     },
-    /// The input ends in the middle of a record or of a compressed stream.
+    /// The input ends in the middle of a record.
     #[error("the trace ends in the middle, after {place}")]
     Truncated {
         /// The last complete line or record.
         place: Location,
-    },
-    /// The compressed data is corrupt.
-    #[error("after {place}: the compressed data is damaged: {why}")]
-    Damaged {
-        /// The last complete line or record.
-        place: Location,
-        /// The decompressor's error message.
-        why: String,
-    },
-    /// The input is not valid text.
-    #[error("after {place}: {why}")]
-    NotText {
-        /// The last complete line.
-        place: Location,
-        /// A description of the problem and its remedy.
-        why: String,
     },
     /// The file cannot be read.
     #[error(transparent)]
@@ -92,27 +76,4 @@ impl TraceError {
     pub fn column(parameter: &'static str, value: Option<&str>, allowed: String) -> Self {
         Self::Column { parameter, value: value.map(str::to_owned), allowed }
     }
-
-    /// Classifies an I/O error that occurred after `place`.
-    pub fn reading(error: io::Error, place: Location, compressed: bool) -> Self {
-        match error.kind() {
-            // An error raised by the source itself does not mean that the trace is corrupt.
-            _ if error.get_ref().is_some_and(|it| it.is::<Foreign>()) => Self::Io(error),
-            io::ErrorKind::Unsupported => Self::Io(error),
-            io::ErrorKind::UnexpectedEof if compressed => Self::Truncated { place },
-            _ if compressed && error.raw_os_error().is_none() => {
-                Self::Damaged { place, why: error.to_string() }
-            }
-            io::ErrorKind::InvalidData if error.raw_os_error().is_none() => {
-                Self::NotText { place, why: error.to_string() }
-            }
-            _ => Self::Io(error),
-        }
-    }
 }
-
-/// Wraps an error of the byte source, such as a Python exception, so that it passes through the decompressor
-/// unchanged.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct Foreign(pub Box<dyn std::error::Error + Send + Sync>);

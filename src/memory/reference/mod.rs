@@ -3,7 +3,7 @@
 //! - [`lackey`]: reads and writes the output of `valgrind --tool=lackey --trace-mem=yes`;
 //! - [`oracle_general`]: reads and writes libCacheSim's binary records;
 //! - [`csv`]: reads tables with a column of addresses;
-//! - [`stream`]: reads plain or compressed input ahead, in bounded memory;
+//! - [`stream`]: splits input into blocks, and compresses output;
 //! - [`generate`]: synthetic reference strings, using [`zipf`] for skewed ones.
 //!
 //! A reference consists of an address, a kind and a size. A reference that spans several pages can be split

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn round_trips_plain_and_compressed() {
+    fn written_requests_are_read_back() {
         let objects: Vec<u64> = (0..100_000).map(|it| it * it % 999 + (1 << 63)).collect();
         let next = next_requests(&objects, &mut || true).unwrap();
         let times = (0..100_000).map(|at| at / 10).collect();
@@ -133,7 +133,6 @@ mod tests {
         assert_eq!(bytes.len(), 2_400_000);
         let back = read(bytes.clone()).unwrap();
         assert!(back.objects == objects && back.next == next && back.times[55] == 5 && back.sizes[9] == 7);
-        assert_eq!(read(zstd::encode_all(&bytes[..], 1).unwrap()).unwrap(), back);
         let cut = read(bytes[..2_399_990].to_vec()).unwrap_err();
         assert_eq!(cut.to_string(), "the trace ends in the middle, after record 99999");
     }

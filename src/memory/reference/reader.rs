@@ -1,9 +1,6 @@
 //! The incremental read loop shared by all trace formats, which parses blocks of bytes into columns.
-use std::io;
-use std::time::Duration;
-
 use super::error::{Location, TraceError};
-use super::stream::{Blocks, Next, Unit};
+use super::stream::{Blocks, Unit};
 
 /// A parser for one trace format.
 pub trait Format {
@@ -53,27 +50,16 @@ impl<F: Format> Reader<F> {
         &self.format
     }
 
-    /// Parses at most one block, stopping once `out` has `limit` rows. Waits at most `timeout` for the next
-    /// block.
-    pub fn step(
-        &mut self,
-        out: &mut F::Columns,
-        limit: usize,
-        timeout: Duration,
-    ) -> Result<Step, TraceError> {
+    /// Parses at most one block, stopping once `out` has `limit` rows.
+    pub fn step(&mut self, out: &mut F::Columns, limit: usize) -> Result<Step, TraceError> {
         if F::rows(out) >= limit {
             return Ok(Step::Full);
         }
         if self.read == self.block.len() {
-            let place = self.format.place();
-            let compressed = self.blocks.compressed();
-            let classify = |error: io::Error| TraceError::reading(error, place, compressed);
-            self.blocks.recycle(std::mem::take(&mut self.block));
             self.read = 0;
-            match self.blocks.next(timeout).map_err(classify)? {
-                Next::Block(block) => self.block = block,
-                Next::Waiting => return Ok(Step::More),
-                Next::End => return Ok(Step::End),
+            self.blocks.fill(&mut self.block).map_err(TraceError::Io)?;
+            if self.block.is_empty() {
+                return Ok(Step::End);
             }
         }
         self.read += self.format.parse(&self.block[self.read..], out, limit)?;
@@ -83,7 +69,7 @@ impl<F: Format> Reader<F> {
     /// Reads the rest of the trace.
     pub fn all(&mut self) -> Result<F::Columns, TraceError> {
         let mut out = F::Columns::default();
-        while self.step(&mut out, usize::MAX, Duration::from_secs(1))? != Step::End {}
+        while self.step(&mut out, usize::MAX)? != Step::End {}
         Ok(out)
     }
 }

@@ -128,12 +128,12 @@ fn incremental_reads_match_a_full_read() {
     let format = || Lackey::new(Pieces::of(Some(12)).unwrap(), Modify::Both, Malformed::Refuse, true);
     let whole = read(&text, format()).unwrap();
     for limit in [1, 7, 999] {
-        let blocks = Blocks::ahead(Box::new(Cursor::new(text.clone().into_bytes())), Unit::Line).unwrap();
+        let blocks = Blocks::inline(Box::new(Cursor::new(text.clone().into_bytes())), Unit::Line).unwrap();
         let mut reader = Reader::new(format(), blocks);
         let mut all = References::default();
         loop {
             let mut part = References::default();
-            let step = reader.step(&mut part, limit, std::time::Duration::from_secs(9)).unwrap();
+            let step = reader.step(&mut part, limit).unwrap();
             assert!(part.len() < limit + 4);
             for at in 0..part.len() {
                 all.push(part.addresses[at], part.kinds[at], part.sizes[at]);

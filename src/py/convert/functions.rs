@@ -1,14 +1,11 @@
-//! Functions of the native module that convert single values: durations, encodings, saved data and text.
-use std::borrow::Cow;
+//! Functions of the native module that convert single values: durations, encodings and saved data.
 use std::collections::BTreeMap;
 
-use distlab_components::text;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyType};
 
 use crate::{
     duration,
-    errors::class::ParameterError,
     plain::{Plain, give, known, order},
     saved,
 };
@@ -67,16 +64,6 @@ fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
     known().iter().filter_map(|it| Some((it.key.clone(), it.object(py).ok()?.unbind()))).collect()
 }
 
-/// Decodes the contents of a text file in UTF-8 or UTF-16. `parameter` is the name used in errors.
-#[pyfunction]
-#[pyo3(signature = (bytes, parameter = "text"))]
-fn decode_text(bytes: &[u8], parameter: &str) -> PyResult<String> {
-    text::decode(bytes).map(Cow::into_owned).map_err(|it| {
-        let begin = String::from_utf8_lossy(&bytes[..bytes.len().min(40)]).into_owned();
-        ParameterError::new_err((parameter.to_owned(), begin, "text in UTF-8 or UTF-16", it.to_string()))
-    })
-}
-
 /// Adds these functions, the version and the class `Content` to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add("__version__", env!("CARGO_PKG_VERSION"))?;
@@ -91,7 +78,6 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(later_version, m)?)?;
     m.add_function(wrap_pyfunction!(saved::body, m)?)?;
     m.add_function(wrap_pyfunction!(known_classes, m)?)?;
-    m.add_function(wrap_pyfunction!(decode_text, m)?)?;
     m.add_function(wrap_pyfunction!(order::in_order, m)?)?;
     m.add_class::<crate::content::PyContent>()
 }

@@ -7,6 +7,7 @@ pub mod causality;
 pub mod checkers;
 pub mod clocks;
 pub mod concurrency;
+pub mod files;
 pub mod hashing;
 pub mod history;
 pub mod logs;

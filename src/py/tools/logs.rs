@@ -8,7 +8,6 @@ use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::{PyIndexError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString, PyTuple};
-use zstd::stream::raw::{Decoder, Operation};
 
 type Array<'py, T> = Bound<'py, PyArray1<T>>;
 
@@ -16,7 +15,7 @@ type Array<'py, T> = Bound<'py, PyArray1<T>>;
 type Parsed<'py> = (
     Array<'py, i64>,
     Vec<PyCells>,
-    usize,
+    (usize, usize),
     Option<(i64, String)>,
     Option<(i64, Option<Vec<String>>)>,
     Vec<(i64, String)>,
@@ -75,6 +74,10 @@ impl PyCells {
     fn dates<'py>(&self, py: Python<'py>, format: Option<&str>) -> (Array<'py, i64>, bool) {
         let (times, has_zone) = dates::parse(&self.0, format);
         (PyArray1::from_vec(py, times), has_zone)
+    }
+
+    fn has_comma(&self) -> bool {
+        self.0.has_comma()
     }
 
     fn are_present<'py>(&self, py: Python<'py>) -> Array<'py, bool> {
@@ -154,8 +157,10 @@ impl LogParser {
         starts_with_time: bool,
         time: usize,
         is_w3c: bool,
+        header: Vec<String>,
     ) -> Self {
-        Self(Box::new(csv::Csv::new(delimiter, columns, widths, starts_with_time).with_layout(time, is_w3c)))
+        let parser = csv::Csv::new(delimiter, columns, widths, starts_with_time);
+        Self(Box::new(parser.with_layout(time, is_w3c).with_header(header)))
     }
 
     fn parse<'py>(&mut self, py: Python<'py>, text: &str, first_line: u32) -> Parsed<'py> {
@@ -165,7 +170,7 @@ impl LogParser {
         (
             PyArray1::from_vec(py, batch.lines),
             columns,
-            batch.skipped,
+            (batch.skipped, batch.skipped_requests),
             batch.first_skipped,
             error,
             batch.unusual,
@@ -245,23 +250,4 @@ fn column((part, index): (String, usize)) -> PyResult<(usize, Part)> {
         _ => return Err(PyValueError::new_err(part)),
     };
     Ok((index, part))
-}
-
-/// Decompresses zstd, which Python's standard library lacks before 3.14.
-#[pyclass(module = "distlab._core")]
-pub struct ZstdDecoder(Decoder<'static>);
-
-#[pymethods]
-impl ZstdDecoder {
-    #[new]
-    fn new() -> PyResult<Self> {
-        Ok(Self(Decoder::new()?))
-    }
-
-    /// Returns the next piece of output, the number of bytes consumed, and whether a frame has ended.
-    fn decode<'py>(&mut self, py: Python<'py>, data: &[u8]) -> PyResult<(Bound<'py, PyBytes>, usize, bool)> {
-        let mut output = vec![0; 1 << 18];
-        let status = self.0.run_on_buffers(data, &mut output)?;
-        Ok((PyBytes::new(py, &output[..status.bytes_written]), status.bytes_read, status.remaining == 0))
-    }
 }

@@ -142,7 +142,7 @@ def test_closing_early_stops_the_read_ahead_thread(tmp_path: Path) -> None:
     from support.process_table import eventually
 
     path = tmp_path / "t"
-    path.write_bytes(b" L 1fff000758,8\n" * 1_000_000)
+    path.write_bytes(gzip.compress(b" L 1fff000758,8\n" * 1_000_000, 1))
     threads = psutil.Process().num_threads
     before = threads()
     readers = [dl.memory.iter_lackey(path, chunk=200_000) for _ in range(20)]

@@ -112,7 +112,7 @@ LOGS = {
     "nginx log_format": Log(COMBINED + " {took}", **OF_NGINX, options={"log_format": NGINX + " $request_time"}),
     "nginx without costs": Log(COMBINED + " {took}", **OF_NGINX, options={"cost": None}),
     "ingress-nginx": Log(COMBINED + " 9 {took} [web] [] 10.0.0.1:80 5 {took} 200 5f2c", **OF_NGINX, missing=()),
-    "apache": Log(COMBINED + " {took}", LOCAL, "{us}", missing=("-", REMOVED)),
+    "apache": Log(COMBINED + " {took}", LOCAL, "{us}", options={"cost_unit": "us"}, missing=("-", REMOVED)),
     "apache log_format": Log(
         "[{time}] {method} {url} {status} {took}", LOCAL, "{us}", options={"log_format": "%t %m %U %>s %D"}
     ),

@@ -90,7 +90,7 @@ def read(columns, form="table", **options):
 
 
 def trial(seed, styles=STYLES):
-    """Return how a drawn log is read: "right", "warned", "no statuses" or "misread"; and its distinct values."""
+    """Return how a drawn log is read: "right", "refused", "warned", "no statuses" or "misread"; and its distinct values."""
     rng = random.Random(seed)
     failures = rng.choice([0, 0.1, 0.1, 0.5, 1])
     truth = [rng.random() >= failures for _ in range(ROWS)]
@@ -103,6 +103,8 @@ def trial(seed, styles=STYLES):
         else:
             trace = read(columns := changed_columns(rng, truth, styles), rng.choice(["table", "csv", "json"]))
     values = {name: sorted(set(cells)) for name, cells in columns.items()}
+    if "outcomes" in trace._doubts:
+        return "refused", values
     if any(repr(name) in str(warning.message) for warning in caught for name in columns):
         return "warned", values
     if trace._outcomes is None:  # its summary says so

@@ -39,7 +39,7 @@ WITHOUT_COSTS = {
 }
 WITH_COSTS = {
     "request time": COMBINED + " {s}",
-    "timed common": START + " {s} 9.999 .",
+    "timed common": START + " {s} .",
     "key=value": COMBINED + ' "-" rt=9.999 uct="0.001" urt="{s}" host=shop',
     "several tries": COMBINED + " request_time=9.999 upstream_response_time=5.000, - : {s} status=502, 200",
     "unit in the name": COMBINED + " duration_us={ms}000",
@@ -97,7 +97,6 @@ def rows_of(trace):
 # -- formats ----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.filterwarnings("ignore:.*several unnamed decimals")  # the format "timed common"
 @pytest.mark.parametrize("name", FORMATS)
 def test_every_log_gives_its_requests_in_order(name):
     trace = read(written(FORMATS[name], ROWS[::-1]), logged_at="start")
@@ -319,10 +318,11 @@ def test_a_system_without_costs_ignores_them():
     assert clusters[0].fingerprint == clusters[1].fingerprint
 
 
-def test_a_last_integer_is_taken_for_apaches_microseconds_with_a_warning():
+def test_a_last_integer_needs_its_unit():
     content = written(COMBINED + " {ms}000")
-    with pytest.warns(RuntimeWarning, match="taken as the cost in microseconds"):
-        assert read(content) == read(content, cost_unit="us") == read(written(FORMATS["envoy"]))
+    with pytest.raises(dl.ParameterError, match="may be a duration in microseconds"):
+        _ = read(content).costs
+    assert read(content, cost_unit="us") == read(written(FORMATS["envoy"]))
 
 
 @pytest.mark.parametrize(
@@ -476,7 +476,6 @@ JUNK += [bytes([it]) for it in b'"\\[]{}-,:=. \n\r']
 
 @pytest.mark.thorough
 @pytest.mark.usefixtures("tiny_batches")
-@pytest.mark.filterwarnings("ignore:.*several unnamed decimals")  # the format "timed common"
 @pytest.mark.parametrize("family", ["common", "envoy", "json", "csv"])
 def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(family):
     def family_of(form):
@@ -505,10 +504,11 @@ def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(famil
             warnings.filterwarnings("ignore", "[a-z ]+: the ", RuntimeWarning)
             try:
                 trace = read(bytes(damaged))
+                times, costs = trace.times, trace.costs
             except dl.ParameterError:
                 refused += 1
                 continue
-        assert trace.times[0] >= 0 and (np.diff(trace.times) >= 0).all(), seed
-        assert trace.costs is None or (np.isfinite(trace.costs).all() and trace.costs.min() >= 0), seed
+        assert times[0] >= 0 and (np.diff(times) >= 0).all(), seed
+        assert costs is None or (np.isfinite(costs).all() and costs.min() >= 0), seed
         assert pickle.loads(pickle.dumps(trace)) == trace, seed
     assert 0 < refused < seed

@@ -1,4 +1,4 @@
-"""Outages, missing values, stray quotes and late fields are read rightly, or counted in a warning."""
+"""Outages, missing values, stray quotes and late fields are read rightly, counted in a warning, or refused."""
 
 import io
 import json
@@ -86,13 +86,17 @@ def test_outcomes_are_read_in_their_usual_forms(names, cells, expected):
     [
         (["200", "2OO", "2OO"], r"2 of 3 values of 'status' are no statuses \('2OO'\)", [1, 0, 2]),
         (["200", "", "500"], "1 of 3 requests have no value in 'status'", [1, 1, 1]),
-        (["0", "0", "0"], r"the 3 values of 'status' \('0'\) are not used", [3, 0, 0]),
-        (["info", "error", "info"], r"the 3 values of 'status' \('info'\) are not used", [3, 0, 0]),
     ],
 )
 def test_values_that_tell_no_outcome_are_counted(cells, message, expected):
     with pytest.warns(RuntimeWarning, match=message):
         assert counts(table("status", cells)) == expected
+
+
+@pytest.mark.parametrize("cells", [["0", "0", "0"], ["info", "error", "info"]])
+def test_statuses_without_a_certain_meaning_are_no_successes(cells):
+    with pytest.raises(dl.ParameterError, match=rf"the 3 values of 'status' \('{cells[0]}'\) may or may not"):
+        counts(table("status", cells))
 
 
 def test_a_column_with_another_role_still_gives_the_statuses():
@@ -127,22 +131,24 @@ def test_a_status_that_begins_after_the_first_lines_is_read(late):
         assert counts(read(objects(fields))) == [0, 2, 1_100]
 
 
-def test_costs_that_begin_after_the_first_lines_are_read_or_counted():
+def test_costs_that_begin_after_the_first_lines_are_read_or_refused():
     with pytest.warns(RuntimeWarning, match="1,100 of 1,102 requests have no value in 'duration_ms'"):
         assert read(objects([{"duration_ms": None}] * 1_100 + [{"duration_ms": 5}] * 2)).summary().mean == 0.005
     assert read(objects([{"duration_ms": None}] * 3)).costs is None
     logs = [nginx([early] * 1_100 + [late] * 2) for early, late in (("", " 0.100"), (" -", " 0.100"), ("", " rt=0.1"))]
     for lines in *logs, objects([{}] * 1_100 + [{"duration_ms": 5}] * 2):
-        with pytest.warns(RuntimeWarning, match="2 values of '.*' are not used as costs"):
-            read(lines)
+        with pytest.raises(dl.ParameterError, match="2 values of '.*' may be costs"):
+            _ = read(lines).costs
         assert read(lines, cost=None).costs is None
 
 
 def test_a_list_of_dicts_may_lack_fields_in_its_first_row():
     rows = [{"time": 0}, {"time": 1, "status": 500, "latency_ms": 5, "user": "ann", "url": "/a"}]
-    with pytest.warns(RuntimeWarning) as told:
-        assert counts(dl.RequestTrace.from_columns(rows)) == [0, 1, 1]
-    assert any("1 values of 'url' are not used as keys" in str(it.message) for it in told)
+    with pytest.warns(RuntimeWarning, match="1 of 2 requests have no value"):
+        trace = dl.RequestTrace.from_columns(rows)
+    assert counts(trace) == [0, 1, 1]
+    with pytest.raises(dl.ParameterError, match="1 values of 'url' may be keys"):
+        _ = trace.keys
 
 
 # -- missing durations ------------------------------------------------------------------------------------
@@ -191,13 +197,15 @@ def test_no_quote_joins_the_lines_of_a_format_without_quoting(separator):
 def test_a_w3c_log_may_quote_its_fields_and_a_short_row_is_counted():
     rows = ['2024-05-01 12:00:01 "/a b" - "my agent" 7', '#Remark: "', '2024-05-01 12:00:02 /c "x y" 7']
     assert read([W3C, *rows], cost_unit="ms").keys == ["/a b", "/c"]
-    with pytest.warns(dl.AssumptionWarning, match="1 of 3 rows have too few fields.* line 5"):
-        read([W3C, *rows, "2024-05-01 12:00:03 - curl 7"], cost=None, logged_at="start")
+    with pytest.warns(RuntimeWarning, match="skipped 1 of 3 lines.* line 5"):
+        assert len(read([W3C, *rows, "2024-05-01 12:00:03 - curl 7"], cost=None, logged_at="start")) == 2
 
 
-def test_quotes_that_enclose_rows_of_a_csv_file_are_reported():
-    with pytest.warns(dl.AssumptionWarning, match="1 of 3 rows have a quoted cell with lines .* line 3"):
-        read(["time,agent,url", *(f"{at},{agent},/a" for at, agent in enumerate(AGENTS))])
+def test_quotes_that_enclose_rows_of_a_csv_file_are_refused():
+    lines = ["time,agent,url", *(f"{at},{agent},/a" for at, agent in enumerate(AGENTS))]
+    with pytest.raises(dl.TraceError, match="line 3 has a quoted cell with lines .*malformed='skip'"):
+        read(lines)
+    assert len(read(lines, malformed="skip")) == 3
 
 
 # -- PostgreSQL -------------------------------------------------------------------------------------------

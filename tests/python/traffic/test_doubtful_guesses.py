@@ -1,7 +1,8 @@
-"""A doubtful guess warns, and the option that the warning names settles it."""
+"""A column with two readings is refused where it is used, and the option that the error names settles it."""
 
 import io
 import json
+import pickle
 
 import pytest
 
@@ -25,8 +26,8 @@ def caddy(duration):
 def test_integer_times_that_span_days_may_have_another_unit(end):
     times = range(0, end + 1, 1_000)
     for lines in ["timestamp", *times], [json.dumps({"timestamp": time}) for time in times]:
-        with pytest.warns(RuntimeWarning, match="'timestamp' is taken as seconds.* days.*unit='ms'"):
-            assert read(lines).times[-1] == end
+        with pytest.raises(dl.ParameterError, match="days if 'timestamp' is in seconds.*unit='ms'"):
+            dl.Raft(3).workload(trace=read(lines))
         assert read(lines, unit="s").times[-1] == end
         assert read(lines, unit="ms").times[-1] == end / 1_000
 
@@ -47,11 +48,9 @@ def test_equal_bursts_are_spread_with_a_warning():
 
 @pytest.mark.parametrize(("duration", "unit"), [(83_000_000, "ns"), (83, "ms")])
 def test_whole_durations_of_caddy_may_have_another_unit(duration, unit):
-    with (
-        pytest.warns(RuntimeWarning, match="'duration' is taken as seconds.*cost_unit="),
-        pytest.warns(RuntimeWarning, match="end times, which are used as arrivals.*cost_unit="),
-    ):
-        read(caddy(duration))
+    for figure in "times", "costs":
+        with pytest.raises(dl.ParameterError, match="'duration'.*cost_unit="):
+            getattr(read(caddy(duration)), figure)
     assert read(caddy(duration), cost_unit=unit).costs == pytest.approx(read(caddy(0.083)).costs)
 
 
@@ -60,9 +59,52 @@ def test_whole_durations_of_caddy_may_have_another_unit(duration, unit):
     [("0.000 0.079 0.080 0.081", "field7"), ("90 2.500 shop-80 - 192.0.2.9:80 512 0.080 200 5f2c", "field11")],
 )
 def test_several_unnamed_decimals_are_listed(rest, field):
-    with pytest.warns(RuntimeWarning, match=f"cost=.*'{field}'"):
-        read(nginx(rest))
+    with pytest.raises(dl.ParameterError, match=f"cost=.*'{field}'"):
+        _ = read(nginx(rest)).costs
     assert read(nginx(rest), cost=field).costs[0] == 0.08
+
+
+def test_doubtful_costs_stop_only_what_uses_them():
+    trace = read(nginx("1500"))
+    assert "costs with two readings" in repr(trace) and len(trace.times) == 9
+    dl.Raft(3).workload(trace=trace)
+    dl.LoadBalancer(2, work="3ms").workload(trace=trace)
+    dl.LoadBalancer(2).workload(trace=trace.without("costs"))
+    copy = pickle.loads(pickle.dumps(trace))
+    for use in (
+        copy.summary,
+        copy.own_work,
+        trace.without("costs").summary,
+        lambda: dl.LoadBalancer(2).workload(trace=copy),
+    ):
+        with pytest.raises(dl.ParameterError, match="microseconds.*cost_unit='us'"):
+            use()
+
+
+def test_doubtful_times_leave_the_latencies_and_the_keys():
+    trace = read(["end_time,url,duration_ms", "2,/a,500", "3,/a,700"], time="end_time")
+    assert "times with two readings" in repr(trace) and trace.latency.mean() == pytest.approx(0.6)
+    dl.Raft(3).workload(rate=5, keys=trace)
+    with pytest.raises(dl.ParameterError, match="start or the end.*logged_at="):
+        trace.summary()
+
+
+def test_doubtful_statuses_leave_the_replay():
+    trace = read(["time,work_ms,error", "0,5,", "1,5,cached"])
+    dl.LoadBalancer(2, cores=1, workers=4).workload(trace=trace)
+    for use in trace.summary, trace.own_work, lambda: trace.latency:
+        with pytest.raises(dl.ParameterError, match=r"'cached' in 'error' may be a failure or a success.*success="):
+            use()
+
+
+def test_many_lines_that_may_be_requests_are_refused():
+    others = [f"2024-05-01 12:01:0{second} GET /a 200" for second in range(3)]
+    with pytest.raises(dl.TraceError, match="3 of those may be requests in another format.*malformed='skip'"):
+        read(nginx("") + others)
+    errors = ['2024/05/01 12:00:00 [error] 7#7: open() failed, request: "GET /a HTTP/1.1"', "starting worker"] * 9
+    for lines, options in (others, {"malformed": "skip"}), (others[:1], {}), (errors, {}):
+        with pytest.warns(RuntimeWarning, match=f"skipped {len(lines)} of"):
+            assert len(read(nginx("") + lines, **options)) == 9
 
 
 @pytest.mark.parametrize("prefix", ["", "May  1 12:00:00 lb haproxy[7]: "])

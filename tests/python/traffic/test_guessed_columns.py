@@ -153,10 +153,10 @@ def test_a_later_header_of_a_log_applies_to_the_lines_below_it(rows, newline):
 
 def test_a_later_header_with_other_fields_is_reported():
     other = "#Fields: date time cs-method time-taken\n2024-05-01 12:00:05 GET 4\n"
-    with pytest.warns(dl.AssumptionWarning, match="line 4 drops 'cs-uri'"):
-        assert read(IIS + other).keys == ["/a#top", "-"]
-    with pytest.warns(dl.AssumptionWarning, match="line 4 adds 'cs-uri'"):
-        read(IIS.splitlines(keepends=True)[0] + other + IIS.partition("\n")[2].replace("s-ip", "s-port"))
+    with pytest.raises(dl.ParameterError, match="line 4 drops 'cs-uri'"):
+        _ = read(IIS + other).keys
+    with pytest.raises(dl.ParameterError, match="line 4 adds 'cs-uri'"):
+        _ = read(IIS.splitlines(keepends=True)[0] + other + IIS.partition("\n")[2].replace("s-ip", "s-port")).keys
     with pytest.raises(dl.TraceError, match="line 4: this header has no field 'time'"):
         read(IIS + other.replace(" time ", " clock "))
 
@@ -182,18 +182,18 @@ def as_json(table, **options):
 
 @pytest.mark.parametrize("reader", [dl.RequestTrace.from_columns, as_csv, as_json])
 def test_end_times_and_unused_durations_are_reported(reader):
-    with pytest.warns(dl.AssumptionWarning, match="pass time='request_creation_time'"):
-        reader(ALB, cost=None)
+    with pytest.raises(dl.ParameterError, match="pass .*time='request_creation_time'"):
+        _ = reader(ALB, cost=None).times
     assert "target_processing_time" in reader(ALB, time="request_creation_time").assumptions["ignored"]
     trace = reader(ALB, time="request_creation_time", cost="target_processing_time")
     assert (trace.keys, trace.times.tolist(), trace.costs.tolist()) == (["/slow", "/fast"], [0, 1], [4.25, 0.05])
     ends = {name: cells for name, cells in ALB.items() if name != "request_creation_time"}
-    with pytest.warns(dl.AssumptionWarning, match="AWS logs .* have the end; pass logged_at='end'"):
-        reader(ends, cost=None)
+    with pytest.raises(dl.ParameterError, match="AWS logs .* have the end; pass logged_at='end'"):
+        _ = reader(ends, cost=None).times
     assert reader(ends, cost="target_processing_time", logged_at="end") == trace
 
 
 def test_a_start_that_is_not_earlier_casts_no_doubt():
     assert len(dl.RequestTrace.from_columns({"time": [1, 2], "started": [1.5, 2.5], "begin": [1, 2]})) == 2
-    with pytest.warns(dl.AssumptionWarning, match="'start_time' is earlier"):
-        dl.RequestTrace.from_columns({"time": [1, 2], "start_time": [0.5, 1.5]})
+    with pytest.raises(dl.ParameterError, match="'start_time', which is earlier"):
+        _ = dl.RequestTrace.from_columns({"time": [1, 2], "start_time": [0.5, 1.5]}).times

@@ -130,8 +130,8 @@ def test_an_option_that_does_not_fit_is_refused(options, message):
 
 def test_apaches_end_times_and_whole_seconds():
     content, log_format = written("[{end:%d/%b/%Y:%T %z}] {url} {s}"), "%{end}t %U %T"
-    with pytest.warns(RuntimeWarning, match="whole seconds.*cost='duration'"):
-        read(content, log_format=log_format)
+    with pytest.raises(dl.ParameterError, match="whole seconds.*cost='duration'"):
+        _ = read(content, log_format=log_format).costs
     assert read(content, log_format=log_format, cost="duration").times.tolist() == [0, 1, 3]
 
 
@@ -147,29 +147,30 @@ def test_the_order_of_the_lines_casts_doubt_on_a_wrong_guess_only():
     rows = [(tick, 0.5 + 9 * (tick % 4 == 0)) for tick in range(40)]
     unknown, nginx = '{{"time":"{end:%FT%T.%f}","url":"{url}","latency_ms":{ms}}}', NGINX + " {s:.3f}"
     for form, truth in (unknown, "end"), (nginx.replace("{end", "{start"), "start"):
-        with pytest.warns(RuntimeWarning, match=f"suggests the {truth}; pass logged_at="):
-            read(written(form, rows))
+        with pytest.raises(dl.ParameterError, match=f"suggests the {truth}; pass logged_at="):
+            _ = read(written(form, rows)).times
         assert read(written(form, rows), logged_at=truth).times.tolist() == list(range(40))
-    read(written(unknown.replace("{end", "{start"), rows))
-    read(written(nginx, rows))
+    for form in unknown.replace("{end", "{start"), nginx:
+        assert len(read(written(form, rows)).times) == 40
 
 
 def test_a_table_may_have_end_times():
     table = {"end_time": [2, 3], "key": ["a", "b"], "duration_ms": [500, 4_000]}
-    with pytest.warns(RuntimeWarning, match="its name suggests the end"):
-        assert dl.RequestTrace.from_columns(table, time=0).times.tolist() == [2, 3]
+    with pytest.raises(dl.ParameterError, match="its name suggests the end"):
+        _ = dl.RequestTrace.from_columns(table, time=0).times
     with pytest.warns(RuntimeWarning, match="1 of 2 requests began before the origin"):
         assert dl.RequestTrace.from_columns(table, time=0, logged_at="end").times.tolist() == [0, 1.5]
     trace = dl.RequestTrace.from_columns(table, time=0, cost=None, logged_at="end", origin="first", speed=2)
     assert (trace.times.tolist(), trace.keys) == ([0, 1.25], ["b", "a"])
 
 
-def test_a_missing_duration_is_the_median_and_a_bad_one_leaves_the_end_times():
+def test_a_missing_duration_is_the_median_and_a_bad_one_is_refused():
     content = "msec;request_time\n5;0,5\n6;-\n"
     with pytest.warns(RuntimeWarning, match="1 of 2 requests have no value in 'request_time'; .* 500 ms"):
         assert read(content, cost=None).times.tolist() == [4.5, 5.5]
-    with pytest.warns(RuntimeWarning, match="end times, which are used as arrivals.*line 4"):
-        assert read(content + "7;long", cost=None).times.tolist() == [5, 6, 7]
+    with pytest.raises(dl.ParameterError, match="times are ends.*line 4.*logged_at='start'"):
+        _ = read(content + "7;long", cost=None).times
+    assert read(content + "7;long", cost=None, logged_at="start").times.tolist() == [5, 6, 7]
     with pytest.raises(dl.TraceError, match="line 4"):
         read(content + "7;long", logged_at="end")
 

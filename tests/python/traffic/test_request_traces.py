@@ -4,7 +4,6 @@ import csv
 import gzip
 import io
 import random
-import warnings
 from datetime import UTC, datetime, timedelta
 
 import numpy as np
@@ -130,7 +129,7 @@ def test_an_error_names_the_file_the_line_and_the_column(content, message, tmp_p
     (path := tmp_path / "requests.csv").write_bytes(content.encode() if isinstance(content, str) else content)
     with pytest.raises(dl.TraceError, match=f"requests.csv{message}") as caught:
         dl.Raft(3).workload(trace=path)
-    assert f", line {caught.value.line}" in message
+    assert f" line {caught.value.line}" in message
 
 
 @pytest.mark.parametrize(
@@ -184,9 +183,7 @@ def test_random_files_are_read_exactly_and_damaged_ones_are_read_or_refused():
             )
             damaged[at : at + rng.choice([0, 1, 12])] = rng.choice(junk)
         try:
-            with warnings.catch_warnings():
-                warnings.filterwarnings("ignore", ".*is taken as seconds")  # a time has lost its decimal point
-                times = read(bytes(damaged)).times
+            times = read(bytes(damaged)).times
         except dl.ParameterError:
             refused += 1
         else:

@@ -28,8 +28,8 @@ def test_values_with_one_reading_need_no_option():
     for name, cells, expected in [
         ("error", ["OK", "NOERROR", "Success"], "+++"),
         ("error", ["NOERROR", "SERVFAIL"], "+-"),
-        ("error", ["", "boom", "no route to host", "expected 200 OK, got 503", r"\N"], "+---+"),
-        ("error", [None, "no healthy upstream", "'NoneType' object is odd", "not ok", "non-200"], "+----"),
+        ("error", ["", "went boom", "no route to host", "expected 200 OK, got 503", r"\N"], "+---+"),
+        ("error", [None, "no healthy upstream", "'NoneType' object is odd", "not ok", "non 200"], "+----"),
         ("error", [0, 110, 204], "+--"),
         ("error", ["", *(f"connection {at} refused" for at in range(300)), "OK"], "+" + "-" * 300 + "+"),
         ("is_error", ["f", "t"], "+-"),
@@ -52,10 +52,10 @@ def test_doubtful_values_give_no_statuses_until_the_successes_are_named():
         ("response_code", 0, -1),
     ]:
         for form in FORMS:
-            with pytest.warns(RuntimeWarning, match=f"status='{name}' with success="):
-                trace = read({name: cells}, form)
-            assert "status=" in repr(trace) and "status=" in repr(pickle.loads(pickle.dumps(trace)).summary())
-            assert outcomes(trace) == outcomes(read({name: cells}, form, status=None)) == "++"
+            trace = read({name: cells}, form)
+            with pytest.raises(dl.ParameterError, match=f"status='{name}' with success="):
+                pickle.loads(pickle.dumps(trace)).summary()
+            assert "status=" in repr(trace) and outcomes(read({name: cells}, form, status=None)) == "++"
             assert outcomes(read({name: cells}, form, status=name, success=cells[0])) == "+-"
             with pytest.raises(dl.ParameterError, match="success="):
                 read({name: cells}, form, status=name)
@@ -66,8 +66,8 @@ def test_any_column_can_be_named():
     assert outcomes(read(columns, status="rc")) == "++?"
     assert outcomes(read(columns, "csv", status=3, success=range(200, 400))) == "+-?"
     assert outcomes(read(columns, "json", status="why", success="")) == "+-+"
-    with pytest.warns(RuntimeWarning, match="no value of 'rc'"):
-        read(columns, status="rc", success="fine")
+    with pytest.raises(dl.ParameterError, match="no value of 'rc'"):
+        read(columns, status="rc", success="fine").summary()
 
 
 def test_a_named_field_may_begin_late():
@@ -84,11 +84,11 @@ def test_bad_options_are_refused_by_name():
                 read({"rc": [0, 1]}, form, **options)
 
 
-def test_two_columns_agree_or_warn():
-    assert outcomes(read({"error": ["", "boom", ""], "timed_out": [0, 0, 1]})) == "+--"
+def test_two_columns_agree_or_are_refused():
+    assert outcomes(read({"error": ["", "went boom", ""], "timed_out": [0, 0, 1]})) == "+--"
     assert outcomes(read({"status": [200, 404, 500], "error": ["", "not found", ""]})) == "++-"
-    with pytest.warns(RuntimeWarning, match="1 of 2 requests count as successes by 'status', but not by 'error'"):
-        read({"status": ["done", "done"], "error": ["", "boom"]})
+    with pytest.raises(dl.ParameterError, match="1 of 2 requests are successes by 'status', but not by 'error'"):
+        read({"status": ["done", "done"], "error": ["", "boom"]}).summary()
 
 
 def test_haproxys_termination_states_count_in_every_form_of_its_log():

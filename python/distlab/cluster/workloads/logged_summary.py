@@ -59,7 +59,8 @@ def summary_of(
     own._source_remark = " ".join(remarks)
     if other is None:
         return own
-    if (costs := trace.costs) is not None and not isinstance(against, RequestTrace) and other.mean < 0.9 * own.mean:
+    costs = None if "costs" in trace._doubts else trace.costs
+    if costs is not None and not isinstance(against, RequestTrace) and other.mean < 0.9 * own.mean:
         share = costs.mean() * units.SECOND / (responses["replied_ns"] - responses["called_ns"]).mean()
         if share < 0.9:
             remarks.append(

@@ -428,7 +428,7 @@ class Workload(Setting):
         rate = None if line is None else line._asdict()
         if self.trace is None:
             return rate and {"rate": rate}
-        trace = self.trace._to_data(self._clients())
+        trace = self.trace._to_data(self._clients(), is_sampled=self.rate is not None)
         return {"trace": trace} if self.rate is None else {"sample": {"trace": trace, "rate": rate}}
 
     def _value_bytes(self) -> int | None:

@@ -124,7 +124,7 @@ def _cost(pool: LoadBalancer, workload: Mapping[str, Any]) -> Any:
     """Return the ``cost`` of a workload: the one that the user gave, or else the pool's work where that is possible."""
     if (trace := workload.get("trace")) is None:
         return _work_as_cost(pool)
-    is_free = workload["cost"] is None and workload["keys"] is None and trace.costs is None
+    is_free = workload["cost"] is None and workload["keys"] is None and not trace._has_costs
     return _work_as_cost(pool) if is_free else workload["cost"]
 
 

@@ -654,7 +654,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             if cost is None and priority is None:
                 return Demands(None, None, (0.0, 0.0))
             return of_keys(workload_of(self, [FIRST_CLIENT], options).to_data()["keys"], cost, priority)
-        uses_column = trace.costs is not None
+        uses_column = trace._has_costs
         if isinstance(cost, str) and cost == FROM_TRACE:
             if not uses_column:
                 raise ParameterError("cost", cost, "another cost, since the trace has no column of costs")
@@ -672,6 +672,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
 
     def _check_costs(self, trace: RequestTrace) -> None:
         """Refuse to take a trace's costs as service times unasked, if they may be something else."""
+        trace._require("costs")
         if trace._has_logged_costs and self._callees:
             problem = (
                 "the logged durations include the time of the backend, which this pool would add again. Give it "

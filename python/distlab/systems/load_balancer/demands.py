@@ -105,7 +105,7 @@ def of_trace(
     means = classes.means()
     seconds = np.array([means[number or 0] if ns is None else units.seconds(ns) for ns, _, number, _ in found])[rows]
     columns = dict(zip(_COLUMNS, np.array(found, object)[rows].T, strict=True))
-    if uses_column and trace.costs is not None:
+    if uses_column and np.isnan(seconds).any() and trace.costs is not None:
         is_recorded = np.isnan(seconds) & ~np.isnan(trace.costs)
         seconds = np.where(is_recorded, trace.costs, seconds)
         columns["costs"][is_recorded] = np.rint(trace.costs[is_recorded] * units.SECOND).astype(np.int64).tolist()

@@ -28,6 +28,8 @@ VNODES = 160
 MAX_CONNECT = 127.0
 """The seconds after which the operating system gives up a connection."""
 
+MAX_HAPROXY_MS = 2**31 - 1
+
 _UNITS = {"d": 86_400 * 10**9, "h": 3_600 * 10**9, "m": 60 * 10**9, "s": 10**9, "ms": 10**6, "us": 10**3}
 _TIME_PART = r"([0-9]{1,18})(ms|us|[dhms]|$) ?"
 
@@ -63,6 +65,7 @@ _Preset = TypeVar("_Preset", bound=type["Proxy"])
 
 def _time(value: Any, name: str, bare_unit: str = "s") -> str:
     """Return a time as text with a unit. It may have the syntax of a configuration file, such as ``"1m30s"``."""
+    given = value
     if isinstance(value, str) and re.fullmatch(f"(?:{_TIME_PART})+", value):
         parts = re.findall(_TIME_PART, value)
         total_ns = sum(int(number) * _UNITS[unit or bare_unit] for number, unit in parts)
@@ -74,6 +77,8 @@ def _time(value: Any, name: str, bare_unit: str = "s") -> str:
         allowed = f'a time with its unit, such as "{value}ms": HAProxy counts milliseconds, and distlab seconds'
         raise ParameterError(name, value, allowed)
     time_ns = nanoseconds(value, name)
+    if bare_unit == "ms" and time_ns > MAX_HAPROXY_MS * _UNITS["ms"]:
+        raise ParameterError(name, given, f"at most {MAX_HAPROXY_MS}ms (24.8 days), the longest time of HAProxy")
     unit = next((unit for unit in ("s", "ms", "us") if time_ns % _UNITS[unit] == 0), "ns")
     return f"{time_ns // _UNITS.get(unit, 1)}{unit}"
 

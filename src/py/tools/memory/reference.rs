@@ -1,12 +1,8 @@
 //! Python bindings for reading, writing and generating memory traces.
-use std::borrow::Cow;
-use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use distlab_memory::reference::csv::{Base, Column, Csv, Table};
-use distlab_memory::reference::error::Foreign;
 use distlab_memory::reference::generate::Generator;
 use distlab_memory::reference::lackey::{self, Lackey, Malformed, Modify};
 use distlab_memory::reference::oracle_general::{self, OracleGeneral, Requests};
@@ -16,16 +12,14 @@ use distlab_memory::reference::stream::{Blocks, Packing, Sink};
 use distlab_memory::reference::{Location, Pieces, References, TraceError};
 use distlab_py_convert::errors::{bad_type, class, from_invalid};
 use distlab_py_convert::interrupt::run_interruptible;
-use distlab_py_convert::platform::HAS_THREADS;
 use distlab_sim::Invalid;
 use numpy::{PyArray1, PyReadonlyArray1};
 use parking_lot::Mutex;
 use pyo3::exceptions::{PyMemoryError, PyOSError};
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyString};
 
-/// Maximum time to wait for input between two checks for Ctrl-C.
-const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+use crate::files::PythonFile;
+
 /// Number of references that are generated or written per chunk. Ctrl-C is checked between chunks.
 const CHUNK: usize = 1 << 16;
 
@@ -195,68 +189,24 @@ where
     py.detach(|| {
         let mut reader = reader.lock();
         loop {
-            match reader.step(out, limit, SIGNAL_CHECK_INTERVAL) {
+            match reader.step(out, limit) {
                 Ok(Step::More) => Python::attach(|py| py.check_signals())?,
                 Ok(step) => return Ok(step == Step::End),
-                Err(error) => return Err(Python::attach(|py| from_trace(py, error))),
+                Err(error) => return Err(from_trace(error)),
             }
         }
     })
 }
 
-/// Opens a path, or an object with a `read` method, as a stream of blocks.
+/// Opens a binary file object as a stream of blocks.
 fn open<F: Format>(py: Python<'_>, from: &Bound<'_, PyAny>) -> PyResult<Blocks> {
-    if from.hasattr("read")? {
-        let object = PythonFile { object: from.clone().unbind(), rest: vec![], read: 0 };
-        return Blocks::inline(Box::new(object), F::UNIT).map_err(|it| from_io(py, it));
-    }
-    let allowed = "a path, or a file object open for reading";
-    let path: PathBuf = from.extract().map_err(|_| bad_type("path", from, allowed))?;
-    let read = if HAS_THREADS { Blocks::ahead } else { Blocks::inline };
-    let blocks = py.detach(|| File::open(&path).and_then(|file| read(Box::new(file), F::UNIT)));
-    blocks.map_err(|it| os_error(it, &path))
-}
-
-/// Adapts a Python file object to [`Read`].
-struct PythonFile {
-    object: Py<PyAny>,
-    rest: Vec<u8>,
-    read: usize,
-}
-
-impl Read for PythonFile {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        if self.read == self.rest.len() {
-            let wanted = to.len().clamp(1 << 16, 1 << 20);
-            let foreign = |error: PyErr| io::Error::other(Foreign(Box::new(error)));
-            self.rest = Python::attach(|py| self.more(py, wanted)).map_err(foreign)?;
-            self.read = 0;
-        }
-        let count = to.len().min(self.rest.len() - self.read);
-        to[..count].copy_from_slice(&self.rest[self.read..self.read + count]);
-        self.read += count;
-        Ok(count)
-    }
-}
-
-impl PythonFile {
-    fn more(&self, py: Python<'_>, wanted: usize) -> PyResult<Vec<u8>> {
-        let got = self.object.bind(py).call_method1("read", (wanted,))?;
-        if let Ok(bytes) = got.cast::<PyBytes>() {
-            return Ok(bytes.as_bytes().to_vec());
-        }
-        if let Ok(text) = got.cast::<PyString>() {
-            let text: Cow<'_, str> = text.extract()?;
-            return Ok(text.as_bytes().to_vec());
-        }
-        let bytes: Result<Vec<u8>, _> = got.extract();
-        bytes.map_err(|_| bad_type("path.read()", &got, "bytes or text"))
-    }
+    let file = Box::new(PythonFile::new(from));
+    Ok(py.detach(|| Blocks::inline(file, F::UNIT))?)
 }
 
 // --- errors ----------------------------------------------------------------------------------------------
 
-fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
+fn from_trace(error: TraceError) -> PyErr {
     let text = error.to_string();
     let about = |place: Location| match place {
         Location::Line(it) => (Some(it), None),
@@ -267,34 +217,15 @@ fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
             let (line, record) = about(place);
             class::TraceError::new_err((place.to_string(), found, allowed, None::<String>, line, record))
         }
-        TraceError::Truncated { place }
-        | TraceError::Damaged { place, .. }
-        | TraceError::NotText { place, .. } => {
+        TraceError::Truncated { place } => {
             let (line, record) = about(place);
             class::TraceError::new_err(("path", None::<String>, "a complete trace", text, line, record))
         }
         TraceError::Column { parameter, value, allowed } => {
             class::ParameterError::new_err((parameter, value, allowed))
         }
-        TraceError::Io(error) => from_io(py, error),
+        TraceError::Io(error) => error.into(),
         TraceError::Invalid(it) => from_invalid(it),
-    }
-}
-
-/// Converts an I/O error. An exception raised by a Python file object is re-raised unchanged.
-fn from_io(py: Python<'_>, error: io::Error) -> PyErr {
-    if error.get_ref().is_some_and(|it| it.is::<Foreign>()) {
-        let foreign = error.into_inner().and_then(|it| it.downcast::<Foreign>().ok());
-        return match foreign.map(|it| it.0.downcast::<PyErr>()) {
-            Some(Ok(raised)) => *raised,
-            _ => PyOSError::new_err("the source cannot be read"),
-        };
-    }
-    let place = Location::Line(0);
-    match error.kind() {
-        // The input ended before anything could be decompressed.
-        io::ErrorKind::UnexpectedEof => from_trace(py, TraceError::Truncated { place }),
-        _ => error.into(),
     }
 }
 

@@ -189,3 +189,5 @@ def test_settings_that_cannot_mean_what_they_say_are_named():
         dl.LoadBalancer(listen_backlog=5)
     with pytest.raises(dl.ParameterError, match="'90s': HAProxy reads only 1m"):
         dl.HAProxy(timeout_server="1m30s")
+    with pytest.raises(dl.ParameterError, match="24.8 days.*'25d'"):
+        dl.HAProxy(timeout_server="25d")
