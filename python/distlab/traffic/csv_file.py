@@ -91,7 +91,9 @@ class CsvFile(FileRecords):
             absent = {role: Cells(["-"] * len(lines)) for role in self.positions.keys() - found.keys()}
             batch = Batch(lines, found | absent)
             count += len(batch.places)
-            lines, cells = batch.filtered(~np.isin(batch.places, self._short_lines)) if self._short_lines else batch
+            lines, cells = (
+                batch.filtered(~np.isin(np.asarray(lines), self._short_lines)) if self._short_lines else batch
+            )
             self._short_lines.clear()
             for role in cells if self._may_have_decimal_commas else ():
                 if role.startswith("duration") and self.positions[role] == self.positions.get("cost"):

@@ -20,7 +20,9 @@ YCSB = "raw output of YCSB"
 YCSB_TITLE = re.compile(r"\S+ latency raw data: (?=op$)")
 """Matches the text before the name of the first column, which differs in the header of each operation."""
 
-_K6_COLUMNS = (("metric", "data.value"), ("metric_name", "metric_value"))
+_K6_COLUMNS = {"metric": "datavalue", "metricname": "metricvalue"}
+"""The plain names of the metric and of its value, in JSON and in CSV."""
+
 _K6_REQUESTS = ("http_req_duration", "grpc_req_duration")
 _YCSB_OTHERS = re.compile(r"\[.*|CLEANUP|VERIFY|READ-MODIFY-WRITE|Intended-.*")
 """Matches the summary, the work of a client, and the measurements of requests that have rows of their own."""
@@ -42,16 +44,17 @@ def request_filter(records: Records, wanted: Mapping[str, Any], status: Any) -> 
         return _jmeter_filter(records)
     named = {position for role, position in records.positions.items() if wanted.get(role, AUTO) != AUTO}
     names = [plain_name(name, "key") for name in header]
-    metric = next((position for position, name in enumerate(names) if name in ("metric", "metricname")), None)
+    metric = next((position for position, name in enumerate(names) if name in _K6_COLUMNS), None)
     if metric is None or metric in named:
         return None
     advice = f"pass key={records.label(metric)} if each row is a request"
-    if value := next((value for name, value in _K6_COLUMNS if name == header[metric] and value in header), None):
+    if _K6_COLUMNS[names[metric]] in names:
+        value = names.index(_K6_COLUMNS[names[metric]])
         records.format, records.logged_at = f"{records.format} of k6", "end"
-        records.durations, records.units = [header.index(value)], {value: "ms"}
+        records.durations, records.units = [value], {header[value]: "ms"}
         records.positions["metric"] = metric
         if wanted["cost"] == AUTO:
-            records.positions["cost"] = header.index(value)
+            records.positions["cost"] = value
         records.no_requests = f"no row has the metric {_K6_REQUESTS[0]!a}; {advice}"
         return _requests_of_k6
     metrics = list(dict.fromkeys(str(cell) for cell in records.sample(metric) if not is_missing(cell)))

@@ -499,7 +499,7 @@ class RequestTrace(Savable):
             self._require("costs")
         if (latencies := self._latencies or self._costs) is None:
             raise ParameterError("trace", self, "a trace with durations, such as a log's request_time, or with costs")
-        return np.rint(np.frombuffer(latencies, "<f8") * units.SECOND).astype(np.int64)
+        return np.asarray(np.rint(np.frombuffer(latencies, "<f8") * units.SECOND), np.int64)
 
     def _responses(self) -> dict[str, NDArray[Any]]:
         """Return the times in nanoseconds of each request and of its response, and its outcome."""

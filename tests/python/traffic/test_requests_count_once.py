@@ -42,6 +42,7 @@ def k6_csv():
 K6 = {
     "json": lambda: read(k6_json()),
     "csv": lambda: read(k6_csv()),
+    "retitled": lambda: read(k6_csv().replace("metric_name", "Metric Name").replace("metric_value", "METRIC_VALUE")),
     "joined csv": lambda: read(k6_csv().partition("\n")[0] + "\n" + k6_csv()),
     "dicts": lambda: dl.RequestTrace.from_columns(list(csv.DictReader(io.StringIO(k6_csv())))),
     "frame": lambda: dl.RequestTrace.from_columns(pd.read_csv(io.StringIO(k6_csv()))),
