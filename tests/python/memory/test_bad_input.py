@@ -68,7 +68,13 @@ RIGHTS = {"writable": FLAG, "user": FLAG, "executable": FLAG}
 PROCESS = {"process": OPTIONAL | {"0"}}
 LENGTH = {"length": OPTIONAL | SIZE}
 MAPPING = {**RIGHTS, "page_size": OPTIONAL, "global_": FLAG, "shared": FLAG, **PROCESS}
-TEXT_TRACE = {"page_bits": OPTIONAL | WHOLE, "fetches": FLAG, "limit": OPTIONAL | WHOLE, "chunk": COUNT}
+TEXT_TRACE = {
+    "encoding": OPTIONAL,
+    "page_bits": OPTIONAL | WHOLE,
+    "fetches": FLAG,
+    "limit": OPTIONAL | WHOLE,
+    "chunk": COUNT,
+}
 CSV = {
     **TEXT_TRACE,
     "address": OPTIONAL | WHOLE,
