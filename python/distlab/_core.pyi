@@ -180,6 +180,11 @@ class History:
     @staticmethod
     def spec_name(name: str) -> str | None:
         """Return the standard name of a built-in specification, or None if there is no such specification."""
+    @staticmethod
+    def kind_name(name: str) -> str | None:
+        """Return the standard name of a built-in kind of operation, or None if there is no such kind."""
+    def names(self) -> list[list[str]]:
+        """Return the distinct names of the processes, of the locks, and of the other keys."""
     def with_initial(self, initial: object) -> History:
         """Return the same history with another initial value."""
     def __len__(self) -> int: ...

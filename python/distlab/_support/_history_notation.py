@@ -1,4 +1,4 @@
-"""Passes typed histories to the native parser, and warns of forms that have another meaning in textbooks."""
+"""Passes typed histories to the native parser, and refuses forms that have another meaning in textbooks."""
 
 from __future__ import annotations
 
@@ -68,12 +68,28 @@ def _native_value(value: Any) -> Any:
     return int(value) if re.fullmatch("-?[0-9]{1,18}", value) else {"true": True, "false": False}.get(value, value)
 
 
+def refuse(problems: Iterable[str]) -> None:
+    """Raise an error for the first of some reasons why a text has two readings."""
+    for problem in problems:
+        raise HistoryError("history", problem=problem)
+
+
+def refuse_names_in_two_cases(history: _core.History) -> None:
+    """Raise an error for two processes, locks or keys whose names differ only in case."""
+    for noun, names in zip(("process", "lock", "key"), history.names(), strict=True):
+        spellings: dict[str, str] = {}
+        for name in names:
+            if (other := spellings.setdefault(name.lower(), name)) != name:
+                problem = f"{other!a} and {name!a} may be one {noun} or two. Write them alike, or rename one"
+                raise HistoryError("history", problem=problem)
+
+
 def doubts(text: str, initial: Any) -> Iterator[str]:
-    """Yield a warning for each form that has another meaning in textbooks."""
+    """Yield a message for each form that has another meaning in textbooks."""
     if wrapped := re.search(rf"{_LABEL}.*+{_UNNAMED_LINE}()", text):
         yield (
-            f"{_position(wrapped, 2)}: a line without a name is read as another client, and not as part of "
-            f"{wrapped[1]}. Join the lines, or give it a name"
+            f"{_position(wrapped, 2)}: a line without a name may be another client, or a part of "
+            f"{wrapped[1]}. Give it a name, or join the lines"
         )
     if ("deq" in text or "pop" in text) and (call := re.search(_LACKS_RESULT, text)):
         kind, key, value = call.groups()
@@ -85,6 +101,6 @@ def doubts(text: str, initial: Any) -> Iterator[str]:
         unset = set(re.findall(rf"(?i)\b(?:r|read){_BEFORE_VALUE}(?:nil|null)\b", text))
         if keys := unset.intersection(re.findall(rf"(?i)\b(?:w|write){_BEFORE_VALUE}0(?![\w.])", text)):
             yield (
-                f"nil is read as the initial value 0, which is also written to {min(keys)}; to tell them apart, pass "
-                "initial='unset', and otherwise initial=0"
+                f"nil may or may not be the 0 that is written to {min(keys)}; to tell them apart, pass "
+                "initial='unset', and otherwise initial=0 (--initial)"
             )

@@ -6,7 +6,7 @@ import re
 import unicodedata
 from collections.abc import Collection, Sequence
 
-from ..errors import AssumptionWarning, ParameterError, warn
+from ..errors import ParameterError
 
 ARROW = r"(?:-{1,3}>|=>|[\u2192\u21d2\u27f6\u21a6]|\\to\b|\\rightarrow\b)"
 """The pattern of an arrow to the right."""
@@ -42,12 +42,15 @@ def is_setting(name: str, names: Collection[str]) -> bool:
 
 
 class Scanner:
-    """A position in the text of the argument ``parameter``. Patterns ignore case."""
+    """A position in the text of the argument ``parameter``. Patterns ignore case.
 
-    def __init__(self, text: str, parameter: str) -> None:
+    With ``is_accepted``, the text is that of an existing result, which keeps its reading even if there is another.
+    """
+
+    def __init__(self, text: str, parameter: str, *, is_accepted: bool = False) -> None:
         if len(text) > MAX_CHARACTERS:
             raise ParameterError(parameter, text, f"at most {MAX_CHARACTERS:,} characters")
-        self._given, self._parameter = text, parameter
+        self._given, self._parameter, self._is_accepted = text, parameter, is_accepted
         self.raw = re.sub("\r\n?", "\n", text)  # at the same offsets as text, but with its tabs
         self.text = plain(self.raw).rstrip()
         self.at = 0
@@ -80,17 +83,19 @@ class Scanner:
             raise self.error(f"{earlier!a} as before, or a name that differs in more than case", at)
 
     def check_names(self, names: Sequence[re.Match[str]], kind: str) -> None:
-        """Warn of each name (group 1) before a number that may be a setting, or a word as in "A=10 or 20"."""
+        """Refuse a name (group 1) before a number that may be a setting, or a word as in "A=10 or 20"."""
         words = {name[1] for name in names}
         unlinked = re.compile("[a-z]{2,} +[0-9]")
         for name in names:
             is_odd = unlinked.match(self.text, name.start(1)) and not unlinked.match(self.text, names[0].start(1))
             if (is_odd and self.text[: name.start(1)].rstrip(" \u00b0")[-1:].isdigit()) or is_setting(name[1], words):
-                self.doubt(f"{name[1]!a} is read as the name of a {kind}; leave it out if it is none", name.start(1))
+                readings = f"{name[1]!a} may be the name of a {kind}, or a word of the question"
+                self.doubt(f"{readings}; rename it, or leave it out", name.start(1))
 
-    def doubt(self, reading: str, at: int) -> None:
-        """Warn that the text at an offset has another plausible reading."""
-        warn(AssumptionWarning, "ambiguous question", f"{self._parameter}: {self._located(reading, at)}")
+    def doubt(self, readings: str, at: int) -> None:
+        """Refuse the text at an offset. ``readings`` names its two plausible readings, and how to write each."""
+        if not self._is_accepted:
+            raise ParameterError(self._parameter, self._given, "text with one reading", self._located(readings, at))
 
     def _located(self, message: str, at: int) -> str:
         line, column = self.text.count("\n", 0, at) + 1, at - self.text.rfind("\n", 0, at)

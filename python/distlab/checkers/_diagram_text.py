@@ -69,6 +69,7 @@ def _diagram(text: str) -> _Diagram:
     statements = _Statements(scanner)
     statements.read()
     names, events, arrows = statements.names, statements.events, statements.arrows
+    _refuse_peers_as_messages(scanner, names, events)
     receivers = Counter(event.name for event in events if event.name == f"recv({event.receives})")
     events = [e._replace(name=f"{e.name}@{e.process}") if receivers[e.name] > 1 else e for e in events]
     offsets: dict[str, int] = {}
@@ -96,6 +97,21 @@ def _diagram(text: str) -> _Diagram:
     return processes, messages, {event.name: " to ".join(filter(None, (event.sends, event.peer))) for event in lost}
 
 
+def _refuse_peers_as_messages(scanner: Scanner, names: list[str], events: list[_Event]) -> None:
+    """Refuse ``send(P2)``, and also ``send(p2)`` or ``send(2)`` if all sends and receipts pair up by such peers."""
+    processes = {name[len(name.rstrip(digits)) :]: name for name in names} | {name.lower(): name for name in names}
+    transfers = [(event, message) for event in events if (message := event.sends or event.receives)]
+    peers = [(event, processes.get(message.lower())) for event, message in transfers]
+    sent = Counter((event.process, peer) for event, peer in peers if event.sends)
+    received = Counter((peer, event.process) for event, peer in peers if event.receives)
+    are_peers = sent == received and all(peer != event.process and not event.peer for event, peer in peers)
+    for event, message in transfers:
+        if are_peers or message in names:
+            example = f"{'send(m1) to' if event.sends else 'recv(m1) from'} {processes[message.lower()]}"
+            advice = f"give each message a name of its own, as in '{example}'"
+            scanner.doubt(f"{message!a} may be the other process, or the name of a message; {advice}", event.at)
+
+
 def _resembles_a_verb(word: str) -> bool:
     verbs = [verb for verb in _VERBS if abs(len(verb) - len(word)) <= 2]
     is_other_word = len(word) < 3 or not word.isalpha() or word in ("end", "second")
@@ -103,7 +119,7 @@ def _resembles_a_verb(word: str) -> bool:
 
 
 def _doubtful_names(events: list[_Event], linked: set[str]) -> Iterator[tuple[int, str]]:
-    """Yield the offset and a warning for each local event that may be a process, a send or a receipt."""
+    """Yield the offset and the readings of each local event that may be a process, a send or a receipt."""
     sends = {event.sends: event for event in events if event.sends}
     numbered = any(re.fullmatch("(?i)(?:m|msg)[0-9]+", message) for message in sends)
     sends |= {word[1]: event for event in events if linked and (word := re.fullmatch(r"send_?(\w+)", event.name))}
@@ -111,27 +127,28 @@ def _doubtful_names(events: list[_Event], linked: set[str]) -> Iterator[tuple[in
     for event in (event for event in events if not (event.sends or event.receives)):
         name, process = event.name, event.process
         if name in linked and not event.is_word:
-            yield event.at, f"{name} is called local, but is read as an end of a message"
+            yield event.at, f"{name} is called local, but is an end of a message; remove that word, or the arrow"
         if name in linked or not event.is_word or event in sends.values():
             continue
-        start = f"{name!a} is read as a local event of {process}"
+        start = f"{name!a} may be a local event of {process}, which then needs another name"
         receipt = lost and re.fullmatch(rf"(?i)(?:(?:r|rcv|rec[a-z]*?|deliver[a-z]*?|g[eo]ts?)_?)?({lost})", name)
         if receipt or (name in sends and len(name) > 1) or (numbered and re.fullmatch("(?i)(?:m|msg)[0-9]+", name)):
             message = receipt[1] if receipt else name
-            yield event.at, f"{start}; for a message, write recv({message}) or send({message})"
+            yield event.at, f"{start}, or a message: write recv({message}) or send({message})"
         elif lost and _resembles_a_verb(name.lower()):
-            yield event.at, f"{start}; a send or a receipt names its message, as in recv(m)"
+            yield event.at, f"{start}, or a verb: write send(m) or recv(m)"
         elif len(name) == len(process) and name.rstrip(digits) == process.rstrip(digits) != "":
-            yield event.at, f"{start}; for a process, write '; {name}:'"
+            yield event.at, f"{start}, or a process: write '; {name}:'"
 
 
 def _doubtful_pairs(text: str, events: list[_Event], linked: set[str]) -> Iterator[tuple[int, str]]:
-    """Yield the offset and a warning for each two events that may be the words of one."""
+    """Yield the offset and the readings of each two events that may be the words of one."""
     sent = {event.sends for event in events}
     gaps = [(one, text[one.end : other.at].strip(" "), other) for one, other in pairwise(events)]
     with_commas = {one.process for one, gap, _ in gaps if gap == ","}
     for one, other in ((one, other) for one, gap, other in gaps if not gap and other.is_word):
-        start = f"{text[one.at : other.end]!a} is read as two events; for one, write"
+        words = ascii(text[one.at : other.end])
+        start = f"{words} may be two events, which then need other names, or one: write"
         word = one.name.lower() if one.is_word and one.name.isalpha() and one.name not in linked else ""
         is_verb = len(other.name.rstrip(digits)) <= 3 and _resembles_a_verb(word)
         if (len(word) > 1 or word == "r") and other.name in sent:
@@ -139,7 +156,7 @@ def _doubtful_pairs(text: str, events: list[_Event], linked: set[str]) -> Iterat
         elif is_verb and other.name not in linked:
             yield one.at, f"{start} send({other.name}) or recv({other.name})"
         elif word in ("local", "internal") or (one.process in with_commas and re.fullmatch("[a-z]{3,}", other.name)):
-            yield one.at, f"{start} only its name, and for two, put a comma between them"
+            yield one.at, f"{words} may be two events or one; put a comma between them, or write only its name"
 
 
 class _Statements:
@@ -162,7 +179,9 @@ class _Statements:
             if max(len(self.events), len(self.arrows)) > MAX_EVENTS or len(self.names) > MAX_PROCESSES:
                 raise scanner.error(f"at most {MAX_PROCESSES} processes, and {MAX_EVENTS} events and arrows")
         for name in (name for name in self.names if name.lower() in ("time", "step", "steps", "events", "processes")):
-            scanner.doubt(f"{name!a} is read as a process; leave out a heading or an axis", scanner.text.index(name))
+            scanner.doubt(
+                f"{name!a} may be a process or a heading; rename it, or leave it out", scanner.text.index(name)
+            )
 
     def _read_statement(self) -> None:
         scanner, process = self.scanner, self._process
@@ -202,7 +221,8 @@ class _Statements:
             raise scanner.error("';' before a process, or 'a=send(m)' to name an event", label.start())
         self._process, self._has_arrows = name, None
         if "=" in label[0] and self.names and f"{self.names[-1]}:" in scanner.text and scanner.peek(_TRANSFER):
-            scanner.doubt(f"{name} is read as a process; an event goes on the line of its process", label.start())
+            advice = f"write '{name}:', or put the event on the line of its process"
+            scanner.doubt(f"{name} may be a process or an event; {advice}", label.start())
         self._add_process(label)
         if (sent := scanner.peek(rf"({NAME}) *{ARROW}")) and self._has_event(sent[1]):
             raise scanner.error("a new event, or a message named m1, m2, ... or not at all")
@@ -231,7 +251,8 @@ def _event(scanner: Scanner, process: str) -> _Event:
         message, is_send = found["message"], found["send"] or found.groupdict().get("s")
         way = "to" if is_send else "from"
         if found["peer"] not in (None, process) and found["way"].lower() != way:
-            scanner.doubt(f"{found['way']!a} is read as {way!a}; correct it or the verb", found.start("way"))
+            readings = f"with {found['way']!a}, this may be a send or a receipt"
+            scanner.doubt(f"{readings}; write {way!a}, or change the verb", found.start("way"))
         if is_send:
             return _Event(
                 process, found["name"] or f"send({message})", at, scanner.at, sends=message, peer=found["peer"]
@@ -245,7 +266,7 @@ def _event(scanner: Scanner, process: str) -> _Event:
     named = scanner.peek(rf"(?P<event>{NAME}) +(?=\w+ +\w){_TRANSFER}")
     if named and (scanner.text.endswith((",", ", "), 0, at) or scanner.text.startswith(",", named.end())):
         example = f"{named['event']}={'send' if named['send'] else 'recv'}({named['message']})"
-        scanner.doubt(f"{named[0]!a} is read as two events; for one, write {example}", at)
+        scanner.doubt(f"{named[0]!a} may be two events or one; put a comma between them, or write {example}", at)
     pattern = rf"(?!(?:{_VERB}|to|from|then|events?)\b){NAME}(?! *[(\[{{])"
     name = scanner.expect(pattern, "an event such as a, send(m1), recv(m1) or b=send(m1)")
     return _Event(process, name[0], *name.span())

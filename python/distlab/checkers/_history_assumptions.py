@@ -16,7 +16,7 @@ import numpy as np
 from .. import _core
 from .._support import _deferred
 from .._support import _history_notation as notation
-from ..errors import HistoryError, ParameterError, ParameterTypeError, warn
+from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import QUIET, quietly
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS
@@ -150,10 +150,13 @@ def parse_columns(text: str, initial: Any) -> _core.History:
         raise HistoryError("text", problem="the columns of the operations are not clear; put spaces between them")
     doubts = list(layout.doubts())
     if "\t" in text and _order(layout) != _order(Layout(text, tab_size=4)):
-        doubts.append("the order of the operations depends on the width of a tab, which is taken to be 8. Use spaces")
+        doubts.append("the order of the operations depends on the width of a tab, 4 or 8. Use spaces")
     if layout.may_have_cells and _order(layout) != _order(Layout(text, has_cells=True)):
-        doubts.append("each '|' is taken to end a bar. For the cells of a table, begin each row with a name")
-    warn(UserWarning, "ambiguous drawing", *doubts)
+        doubts.append(
+            "each '|' may end a bar or a cell. For the cells of a table, begin each row with a name, and for bars, "
+            "draw dashes, as in |-W(x,1)-|"
+        )
+    notation.refuse(doubts)
     return native
 
 
@@ -190,12 +193,12 @@ def parse_lockstep(typed: str, text: str, initial: Any) -> tuple[_core.History, 
         raise HistoryError(error.parameter, error.value, error.allowed, f"{error.problem}; {advice}") from None
 
 
-def checked_headings(text: str, history: History, times: str | None) -> tuple[tuple[str, ...] | None, list[str]]:
-    """Return the lines without operations, or None for a long text, and the other readings that they suggest."""
+def checked_headings(text: str, history: History, times: str | None) -> tuple[str, ...] | None:
+    """Return the lines without operations, or None for a long text. Refuse those that suggest another reading."""
     found = None if len(text) > _MAX_TEXT else headings(text)
-    if not found or (times == "columns" and has_process_columns(text)):
-        return found, []
-    return found, list(heading_doubts(text, dict.fromkeys(op.process for op in history)))
+    if found and not (times == "columns" and has_process_columns(text)):
+        notation.refuse(heading_doubts(text, dict.fromkeys(op.process for op in history)))
+    return found
 
 
 def reading(history: History) -> list[str]:

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from ..errors import HistoryError, ParameterTypeError, warn
+from .. import _core
+from .._support._cell_values import MAX_EXACT_FLOAT, is_missing
+from .._support._exports import decoded
+from ..errors import HistoryError, ParameterTypeError
 
 __all__: list[str] = []
 
@@ -21,6 +25,9 @@ OK, _, INFO = range(len(STATUS))
 
 COLUMNS = ("process", "kind", "key", "argument", "result", "status", "invoked", "completed")
 """The columns that every history has."""
+
+REQUIRED = ("process", "kind", "invoked", "completed")
+"""The columns that a table must have."""
 
 ORDER = ("invoked_index", "completed_index")
 """The columns with the position of each event in the total order, for when times alone do not determine it."""
@@ -40,25 +47,36 @@ OF_TRANSACTIONS = (
 NO_STAMP = -(1 << 63)
 """The placeholder for an operation without a timestamp."""
 
-_MAX_EXACT_FLOAT = 1 << 53  # float64 represents every integer up to this one exactly
 _MAX_INT64 = (1 << 63) - 1
 _INTEGER = re.compile(r"\s*[-+]?[0-9]{1,30}\s*")
+_DATE = re.compile(r"\s*+\[?(?:[0-9]{4}[-/.][0-9]{1,2}[-/.]|(?:[A-Za-z]{3}, )?[0-9]{1,2}[-/ ][A-Za-z]{3})")
+_BELOW_MICROSECONDS = re.compile(r":[0-9]{2}[.,][0-9]{6}([0-9]{1,3})")
+
+NO_PROCESS = "the process is missing, so such operations are of one process or of several. Give each its process"
 
 
-NO_PROCESS = "the process is missing, and all such operations are taken to be of one process"
-
-
-def warn_of_rows(rows: Sequence[int], problem: str) -> None:
-    """Warn of a problem that some rows have, with the first of them and their number."""
+def doubt_of_rows(rows: Sequence[int], problem: str) -> Iterator[str]:
+    """Yield a doubt if some rows have a problem, with the first of them and their number."""
     if rows:
-        warn(UserWarning, "ignored value", f"row {rows[0]}: {problem} ({len(rows)} in all)")
+        yield f"row {rows[0]} ({len(rows)} in all): {problem}"
 
 
-def warn_of_columns(unused: Iterable[str], known: Iterable[str]) -> None:
-    """Warn of the columns that a reader ignores."""
-    if names := sorted(unused):
-        subject = f"column {names[0]} is" if len(names) == 1 else f"{len(names)} columns {', '.join(names)} are"
-        warn(UserWarning, "ignored column", f"the {subject} ignored: a history has the columns {', '.join(known)}")
+def heading(name: object) -> str:
+    """Return a heading in the form in which headings are compared."""
+    return str(name).strip().lower()
+
+
+def distinct_kinds(kinds: Iterable[Any]) -> set[Any]:
+    """Return the kinds that occur. Cells that are not hashable are left for the native module to refuse."""
+    try:
+        return set(kinds)
+    except TypeError:
+        return {kind for kind in kinds if isinstance(kind, str)}
+
+
+def known_spelling(kind: str) -> str:
+    """Return a kind in the case in which it is built in, or unchanged if it is the user's own."""
+    return next((form for form in (kind, kind.lower(), kind.upper()) if _core.History.kind_name(form)), kind)
 
 
 def array(column: Any) -> Any:
@@ -84,7 +102,7 @@ def array(column: Any) -> Any:
 def values(name: str, column: Any) -> Any:
     """Replace nan by None in a column of keys, arguments or results. Reject integers that floats may have rounded."""
     if isinstance(column, np.ndarray) and column.dtype.kind == "f" and np.isnan(column).any():
-        large = np.flatnonzero(np.abs(column) >= _MAX_EXACT_FLOAT)
+        large = np.flatnonzero(np.abs(column) >= MAX_EXACT_FLOAT)
         if len(large):
             allowed = "large integers as objects or Int64, because missing values turn them into rounded floats"
             raise HistoryError(f"row {large[0]}: {name}", float(column[large[0]]), allowed)
@@ -107,13 +125,20 @@ def statuses(column: Any, length: int) -> NDArray[np.uint8]:
     return np.array([status(word, f"row {i}") for i, word in enumerate(_listed(column))], dtype=np.uint8)
 
 
-def pending_as_info(status: NDArray[np.uint8], completed: Any, results: Any = None) -> NDArray[np.uint8]:
+def pending_as_info(status: NDArray[np.uint8], completed: Any) -> NDArray[np.uint8]:
     """Return the status codes, with ``ok`` changed to ``info`` for operations that never completed."""
-    is_pending = (status == OK) & np.isnan(np.asarray(completed, dtype=np.float64))
+    return np.where((status == OK) & np.isnan(np.asarray(completed, dtype=np.float64)), np.uint8(INFO), status)
+
+
+def doubts_of_pending(status: NDArray[np.uint8], completed: Any, results: Any) -> Iterator[str]:
+    """Yield a doubt if operations that count as never completed have a result."""
     if isinstance(results, list | tuple) or getattr(results, "dtype", None) == np.object_:  # others have no None
-        answered = [row for row in np.flatnonzero(is_pending).tolist() if results[row] is not None]
-        warn_of_rows(answered, "the result is ignored, because the time of the response (completed) is missing")
-    return np.where(is_pending, np.uint8(INFO), status)
+        pending = np.flatnonzero(pending_as_info(status, completed) != status).tolist()
+        yield from doubt_of_rows(
+            [row for row in pending if not is_missing(results[row])],
+            "there is a result, but no time of the response. If it returned, give completed, and otherwise the "
+            "status info",
+        )
 
 
 _RESULT_KINDS = frozenset(("read", "r", "R", "get", "scan", "dequeue", "deq", "pop", "peek", "holder"))
@@ -122,7 +147,13 @@ _RESULT_KINDS = frozenset(("read", "r", "R", "get", "scan", "dequeue", "deq", "p
 _TWO_VALUE_KINDS = frozenset(("swap", "rmw", "read_modify_write", "contains"))
 """The kinds that need both an argument and a result, so that a single ``value`` is ambiguous."""
 
-_PLAIN = frozenset(("read", "r", "R", "get", "write", "w", "W", "put", "set"))
+PLAIN = frozenset(("read", "r", "R", "get", "write", "w", "W", "put", "set"))
+"""The spellings of read and write."""
+
+
+def is_value_field(name: str, kind: Any) -> bool:
+    """Return whether the ``value`` of an operation of this kind can be its ``"argument"`` or its ``"result"``."""
+    return str(kind) in _TWO_VALUE_KINDS or (str(kind) in _RESULT_KINDS) == (name == "result")
 
 
 def value_field(kind: str, location: object) -> str:
@@ -132,19 +163,23 @@ def value_field(kind: str, location: object) -> str:
     return "result" if kind in _RESULT_KINDS else "argument"
 
 
-def warn_of_misplaced_values(columns: Mapping[str, Any]) -> None:
-    """Warn if reads have their values only as arguments, or writes only as results, where checkers ignore them."""
-    for kind, used, ignored in ("read", "result", "argument"), ("write", "argument", "result"):
-        if columns["key"] is None or columns[ignored] is None or kind not in columns["kind"]:
+def doubts_of_values(columns: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a doubt if reads and writes lack their values, or have them only where checkers ignore them."""
+    kinds = distinct_kinds(columns["kind"])
+    reads, writes = kinds & PLAIN & _RESULT_KINDS, kinds & (PLAIN - _RESULT_KINDS)
+
+    def has_value(name: str, among: set[str]) -> bool:
+        cells = () if columns[name] is None else columns[name]
+        pairs = zip(columns["kind"], cells, strict=False)
+        return any(isinstance(kind, str) and kind in among and not is_missing(cell) for kind, cell in pairs)
+
+    for kind, among, used, other in ("read", reads, "result", "argument"), ("write", writes, "argument", "result"):
+        if not among or has_value(used, among):
             continue
-        misplaced = []
-        for row in (row for row, name in enumerate(columns["kind"]) if name == kind):
-            if columns[used] is not None and columns[used][row] is not None:
-                break
-            if columns[ignored][row] is not None and columns["key"][row] is not None:
-                misplaced.append(row)
-        else:
-            warn_of_rows(misplaced, f"the {ignored} of a {kind} is ignored, and no {kind} has its value as {used}")
+        if has_value(other, among) and has_value("key", among):
+            yield f"no {kind} has its value as {used}, and its {other} is not used. Move the values, or delete them"
+        elif reads and writes and (columns[used] is None or (kind == "write" and not has_value("result", reads))):
+            yield f"no {kind} has a value. Give it as {used}, or as value"
 
 
 TRANSACTION_KINDS = frozenset(("txn", "T", "transaction"))
@@ -158,7 +193,7 @@ def accesses(requested: Any, executed: Any) -> Any:
 
 def split_values(kinds: Sequence[str], value: Any) -> dict[str, Any]:
     """Split a ``value`` column into the columns ``argument`` and ``result``."""
-    if set(kinds) <= _PLAIN:  # the core ignores the argument of a read and the result of a write
+    if set(kinds) <= PLAIN:  # the core ignores the argument of a read and the result of a write
         return {"argument": value, "result": value}
     both = [
         (value_field(kind, f"row {row}"), it) for row, (kind, it) in enumerate(zip(kinds, _listed(value), strict=False))
@@ -195,8 +230,8 @@ def take_rows(column: Any, rows: list[int]) -> Any:
 
 def status(word: Any, location: object) -> int:
     """Convert a status name or code to a code."""
-    if isinstance(word, str) and word in STATUS:
-        return STATUS.index(word)
+    if isinstance(word, str) and word.lower() in STATUS:
+        return STATUS.index(word.lower())
     if isinstance(word, int | np.integer) and not isinstance(word, bool) and 0 <= word < len(STATUS):
         return int(word)
     raise HistoryError(f"{location}: status", word, " or ".join(STATUS))
@@ -208,6 +243,8 @@ def status(word: Any, location: object) -> int:
 def times(invoked: Any, completed: Any) -> dict[str, Any]:
     """Convert the time columns to numbers, and add exact ``_ns`` columns if floating point would round them."""
     given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
+    if given["invoked"].dtype.kind in "OU" and len(invoked) and _is_date(next(iter(invoked))):
+        return _exact(_dates({"invoked": _listed(invoked), "completed": _listed(completed)}), 1e9)
     if any(it.dtype.kind in "OU" for it in given.values()):
         invoked, completed = _parse_integers(invoked), _parse_integers(completed)
         given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
@@ -221,8 +258,32 @@ def times(invoked: Any, completed: Any) -> dict[str, Any]:
         return {name: it.astype(np.float64) for name, it in given.items()}
     except (TypeError, ValueError):
         for name, column in given.items():
-            _converted(name, column, float, "times as numbers")  # names the row
+            _converted(
+                name, column, float, "times that are all numbers, or all dates such as 2025-05-01T12:00:00.250"
+            )  # names the row
         raise HistoryError("invoked, completed", problem="expected times as numbers") from None
+
+
+def _is_date(cell: Any) -> bool:
+    return isinstance(cell, datetime) or (isinstance(cell, str) and bool(_DATE.match(cell)))
+
+
+def _dates(given: Mapping[str, list[Any]]) -> dict[str, list[int | None]]:
+    """Convert dates to nanoseconds since 1970. Either all have a time zone, or none has."""
+    found: dict[str, list[int | None]] = {}
+    first = str(given["invoked"][0])
+    for name, column in given.items():
+        rows = [row for row, cell in enumerate(column) if cell is not None and cell == cell]
+        texts = [str(column[row]) for row in rows]
+        parsed = _core.Cells([first, *texts]).dates(None)[0].tolist()[1:]
+        if len(parsed) < len(rows):
+            allowed = "a date such as 2025-05-01T12:00:00.250, with a time zone in all rows or in none"
+            raise HistoryError(f"row {rows[len(parsed)]}: {name}", texts[len(parsed)], allowed)
+        found[name] = [None] * len(column)
+        for row, text, time in zip(rows, texts, parsed, strict=True):
+            rest = _BELOW_MICROSECONDS.search(text)  # which the native module drops
+            found[name][row] = time + (int(rest[1].ljust(3, "0")) if rest else 0)
+    return found
 
 
 def _converted(name: str, column: Any, convert: Callable[[Any], Any], allowed: str, missing: Any = None) -> list[Any]:
@@ -261,10 +322,10 @@ def _listed(column: Any) -> list[Any]:
 def _is_large(given: NDArray[Any], column: Any) -> bool:
     """Return whether a column has integers that floating point would round."""
     if given.dtype.kind in "iu":
-        return bool(len(given)) and (int(given.max()) > _MAX_EXACT_FLOAT or int(given.min()) < -_MAX_EXACT_FLOAT)
+        return bool(len(given)) and (int(given.max()) > MAX_EXACT_FLOAT or int(given.min()) < -MAX_EXACT_FLOAT)
     if isinstance(column, np.ndarray) and column.dtype != object:
-        return given.dtype.kind == "f" and bool((np.abs(given[np.isfinite(given)]) > _MAX_EXACT_FLOAT).any())
-    return any(isinstance(it, int | np.integer) and abs(int(it)) > _MAX_EXACT_FLOAT for it in column)
+        return given.dtype.kind == "f" and bool((np.abs(given[np.isfinite(given)]) > MAX_EXACT_FLOAT).any())
+    return any(isinstance(it, int | np.integer) and abs(int(it)) > MAX_EXACT_FLOAT for it in column)
 
 
 def _to_nanoseconds(name: str, column: NDArray[Any]) -> list[int | None]:
@@ -296,17 +357,25 @@ def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
             if not _is_int64(time):
                 allowed = "a 64-bit integer, because other times in this history are too large for floating point"
                 raise HistoryError(f"row {row}: {name}", time, allowed)
-            rounded |= isinstance(time, float | np.floating) and abs(float(time)) > _MAX_EXACT_FLOAT
+            rounded |= isinstance(time, float | np.floating) and abs(float(time)) > MAX_EXACT_FLOAT
             whole[row], shown[row] = int(time), int(time) / unit
         columns[name], columns[f"{name}_ns"] = shown, whole
     if rounded:
-        text = "times this large were rounded, because they were given as floats: operations within a few hundred "
-        warn(
-            UserWarning,
-            "rounded times",
-            text + "units of each other may be in the wrong order; pass them as Int64 or as objects",
-        )
+        _refuse_close_times(*(columns[name] for name in given))
     return columns
+
+
+def _refuse_close_times(invoked: NDArray[np.float64], completed: NDArray[np.float64]) -> None:
+    """Refuse rounded times if a response is so close to an invocation that their order may have changed."""
+    begins, margin = np.sort(invoked), np.spacing(np.abs(completed))
+    close = np.searchsorted(begins, completed + margin, "right") - np.searchsorted(begins, completed - margin)
+    close -= np.abs(completed - invoked) <= margin  # its own invocation
+    if len(rows := np.flatnonzero((close > 0) & ~np.isnan(completed))):
+        problem = (
+            "floats have rounded this time, so another operation may begin before or after it. Pass the times as "
+            "Int64 or as objects, or read the file with History.from_csv"
+        )
+        raise HistoryError(f"row {rows[0]}: completed", float(completed[rows[0]]), problem=problem)
 
 
 # --- the order of events ----------------------------------------------------------------------------------
@@ -383,3 +452,37 @@ def single_value(name: str, column: Any) -> Any:
     if len(found) > 1:
         raise HistoryError(name, found[:2], "one value for the whole history")
     return found[0] if found else None
+
+
+# --- export -----------------------------------------------------------------------------------------------
+
+
+def fields(columns: Mapping[str, Any], rows: slice) -> dict[str, list[Any]]:
+    """Return the values of each field of an operation in a range of rows."""
+    return {
+        "process": list(map(str, _cells(columns["process"], rows))),
+        "kind": list(columns["kind"][rows]),
+        **{name: _cells(columns[name], rows) for name in ("key", "argument", "result")},
+        "status": decoded(np.asarray(columns["status"][rows]), STATUS),
+        **{name: _shown_times(columns[name], columns.get(f"{name}_ns"), rows) for name in ("invoked", "completed")},
+    }
+
+
+def _cells(column: Any, rows: slice) -> list[Any]:
+    """Return some cells of a column, with Python's types for numpy's scalars. A missing column has None."""
+    if column is None:
+        return [None] * (rows.stop - rows.start)
+    if isinstance(column, np.ndarray) and column.ndim == 1 and column.dtype != object:
+        return list(column[rows].tolist())
+    cells = list(column[rows])
+    if any(issubclass(kind, np.generic) for kind in set(map(type, cells))):
+        return [cell.item() if isinstance(cell, np.generic) else cell for cell in cells]
+    return cells
+
+
+def _shown_times(times: Any, exact: Any, rows: slice) -> list[Any]:
+    """Return some times as floats, or as the integers in ``exact`` where the floats are only their rounded form."""
+    shown: list[float] = np.asarray(times[rows], np.float64).tolist()
+    if exact is None:
+        return shown
+    return [int(whole) if float(whole) == time else time for whole, time in zip(exact[rows], shown, strict=True)]

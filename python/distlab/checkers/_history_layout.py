@@ -277,9 +277,9 @@ class Layout:
         open_bars = [at for at, bar in self._bars.items() if bar.end not in bar.marks and at not in is_pending]
         open_bars += [at for at, bar in self._bars.items() if bar.start - 1 not in bar.marks]
         problems = {
-            "this bar or mark belongs to no operation, and is ignored ({} in all). Draw each operation inside a bar of "
+            "this bar or mark belongs to no operation ({} in all). Draw each operation inside a bar of "
             "its own, as in |--W(x,1)--|": set(unused) - used,
-            "the bar of this operation is open, and is taken to end where its dashes end ({} in all). Close it, or "
+            "the bar of this operation is open, so it may end with its dashes or never ({} in all). Close it, or "
             "write W(x,1)? for an operation that never completed": set(open_bars),
         }
         for problem, positions in problems.items():
@@ -415,7 +415,7 @@ def by_process(text: str) -> str:
 
 
 def heading_doubts(text: str, processes: Collection[str]) -> Iterator[str]:
-    """Yield a warning for each heading or axis that may contradict the reading of the rows as ``processes``."""
+    """Yield a message for each heading or axis that may contradict the reading of the rows as ``processes``."""
     has_names = all(name in text for name in processes)
     rows = _rows(text)
     has_bars = any("--" in _ascii(row.text) for row in rows if _operations_in(row.text))
@@ -424,7 +424,7 @@ def heading_doubts(text: str, processes: Collection[str]) -> Iterator[str]:
         steps = [float(step[1]) for word in words if (step := re.fullmatch(_STEP, word))]
         steps = steps or [_ORDINALS.index(word) for word in words if word in _ORDINALS]
         numbered = re.findall(r"(?i)\b(?:process|client) [0-9]+", row.text)
-        start = f"line {row.line}: {row.text!a} is not used"
+        start = f"line {row.line}: {row.text!a}"
         if len(numbered) > 1:
             raise HistoryError(f"line {row.line}", row.text, f"'| {' | '.join(numbered)} |' above cells of operations")
         is_rising = all(one < other or (one, other) == (9, 0) for one, other in pairwise(steps))  # a ruler wraps at 9
@@ -432,16 +432,16 @@ def heading_doubts(text: str, processes: Collection[str]) -> Iterator[str]:
         is_on_top = row is rows[0] and not (has_names or has_bars or is_ruler)
         may_number_processes = is_on_top and _all_match("[0-9]", words) and (len(words) < 5 or "|" in row.text)
         if not (is_rising or is_ruler) or re.fullmatch("[^>]*<-[^>]*", _ascii(row.text)):
-            yield f"{start}, and time runs to the right. Put the columns in the order of time"
+            yield f"{start} suggests that time does not run to the right. Put the columns in the order of time"
         elif may_number_processes or _may_name_processes(row, processes, has_names=has_names):
-            yield f"{start}, and the processes are read as {', '.join(processes)}. {_TWO_FORMS}"
+            yield f"{start} may name the processes, or they are the rows {', '.join(processes)}. {_TWO_FORMS}"
 
 
 def _may_name_processes(heading: _Row, processes: Collection[str], *, has_names: bool) -> bool:
     corner, *captions = heading.filled
     if not has_names:
         is_axis = _all_match(_CAPTION, re.findall(r"\w+", heading.text))
-        return not (is_axis or re.fullmatch(r"\S+ *:", heading.text))  # the notation warns of a title
+        return not (is_axis or re.fullmatch(r"\S+ *:", heading.text))  # the notation refuses a title
     if not captions:
         return False
     if re.fullmatch(_PROCESS, corner):

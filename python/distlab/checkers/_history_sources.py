@@ -1,8 +1,9 @@
-"""Convert a cluster's records, a data frame or a list of events to the columns or rows of a history."""
+"""Convert a cluster's records, a table or a list of events to the columns or rows of a history, and it to a table."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+import json
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -10,12 +11,20 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
+from .._support import _cell_values as cells
 from ..errors import HistoryError, ParameterTypeError
+from ..frames import Columns, alike
 from . import _history_columns as tables
 from . import _history_text as texts
-from ._history_columns import COLUMNS, OPTIONAL
+from ._history_columns import COLUMNS, EXACT, OPTIONAL, ORDER, REQUIRED
 
 READS = ("read", "r", "scan", "count", "holder", "peek", "snapshot")
+
+_VALUES = ("argument", "result", "value", "initial")
+"""The columns whose cells checkers compare with each other."""
+
+_NUMBERS = ("status", *ORDER, *EXACT, "question", "past", "stamp")
+_SUCCESSES = ("ok", "true", "success", "done")
 
 
 def of_cluster(
@@ -83,25 +92,49 @@ def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:
     return [numbers[key] for key in pairs]
 
 
-def of_frame(columns: Any) -> dict[str, Any]:
-    """Return the columns of a mapping or data frame, after validating their names and lengths."""
-    names = list(columns.keys() if isinstance(columns, Mapping) else _names(columns))
-    if repeated := [name for name in names if names.count(name) > 1]:
+def of_frame(frame: Any) -> dict[str, Any]:
+    """Return the columns of a mapping or data frame, as :func:`of_table` does."""
+    names = list(frame.keys() if isinstance(frame, Mapping) else _names(frame))
+    _check_names(names)  # a frame has no single column for a repeated name
+    return of_table([(name, _column(frame, name)) for name in names], is_typed=isinstance(frame, Columns))
+
+
+def _check_names(names: Sequence[Any]) -> None:
+    headings = list(map(tables.heading, names))
+    if repeated := [name for name in headings if name and headings.count(name) > 1]:
         raise HistoryError("columns", names, "each column once", f"the column {repeated[0]} is repeated")
-    given = {str(name): _column(columns, name) for name in names}
-    for name in ("process", "kind", "invoked", "completed"):
-        if name not in given:
-            raise HistoryError("columns", names, "the columns process, kind, invoked, completed", f"no column {name}")
-    value = () if {"argument", "result"} <= given.keys() else ("value",)
-    tables.warn_of_columns(given.keys() - {*COLUMNS, *OPTIONAL, *value, "latency"}, COLUMNS)
+    for name in REQUIRED:
+        if name not in headings:
+            raise HistoryError("columns", names, f"the columns {', '.join(REQUIRED)}", f"no column {name}")
+
+
+def of_table(table: Sequence[tuple[Any, Any]], *, is_typed: bool = False) -> dict[str, Any]:
+    """Return the validated columns of a table, and under ``doubts`` the reasons why it allows no verdict.
+
+    ``table`` has each heading with its column. With ``is_typed``, it is known to have a history's own values.
+    """
+    _check_names([name for name, _ in table])
+    known = {*COLUMNS, *OPTIONAL, "value", "latency"}
+    given = {tables.heading(name): column for name, column in table if tables.heading(name) in known}
     length = len(given["process"])
-    tables.warn_of_rows(_missing(given["process"]), tables.NO_PROCESS)
-    kinds = given["kind"].tolist() if isinstance(given["kind"], np.ndarray) else given["kind"]
-    if "value" in given:
-        given = {**tables.split_values(kinds, given["value"]), **given}
+    for name, column in given.items():
+        if len(column) != length:
+            raise HistoryError(name, len(column), f"{length} rows, as in the column process")
+    given["kind"] = given["kind"].tolist() if isinstance(given["kind"], np.ndarray) else given["kind"]
+    if not is_typed:
+        given |= _known_kinds(given)
+        given |= _from_text(given)
+    doubts = [
+        *_doubts_of_unknown_columns(table, given),
+        *tables.doubt_of_rows(_missing(given["process"]), tables.NO_PROCESS),
+        *_doubts_of_value(given),
+        *_doubts_of_status(given),
+    ]
+    if "value" in given and not {"argument", "result"} <= given.keys():
+        given = {**tables.split_values(given["kind"], given["value"]), **given}
     full: dict[str, Any] = {
         "process": given["process"],
-        "kind": kinds,
+        "kind": given["kind"],
         "key": given.get("key"),
         "argument": given.get("argument"),
         "result": given.get("result"),
@@ -110,12 +143,162 @@ def of_frame(columns: Any) -> dict[str, Any]:
         "completed": given["completed"],
         **{name: given[name] for name in OPTIONAL if name in given},
     }
-    for name, column in full.items():
-        if column is not None and len(column) != length:
-            raise HistoryError(name, len(column), f"{length} rows, as in the column process")
-        if name in ("key", "argument", "result"):
-            full[name] = tables.values(name, column)
-    return full
+    for name in ("key", "argument", "result"):
+        full[name] = tables.values(name, full[name])
+    return full | {"doubts": doubts}
+
+
+def _known_kinds(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the columns that change if built-in kinds are in another case. State machines get the original words."""
+    kinds = given["kind"]
+    spellings = {kind: tables.known_spelling(kind) for kind in tables.distinct_kinds(kinds) if isinstance(kind, str)}
+    if all(kind == spelling for kind, spelling in spellings.items()):
+        return {}
+    return {
+        "kind": [spellings[kind] if isinstance(kind, str) else kind for kind in kinds],
+        "word": given.get("word", kinds),
+    }
+
+
+def _from_text(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the columns in which text stands for other values, with those values."""
+    is_text = cells.texts_of(given["invoked"][:1]) is not None and all(
+        isinstance(cell, str) for name in given.keys() & _VALUES for cell in given[name] if not cells.is_missing(cell)
+    )
+    found = _values_from_text(given, is_text=is_text)
+    for name in given.keys() & _NUMBERS:
+        if texts := cells.texts_of(given[name]):
+            found[name] = cells.decoded(given[name], cells.meanings(texts))
+    if texts := cells.texts_of(given.get("key")):
+        # Keys are compared only with each other, so plain words in a frame need no conversion.
+        keys = cells.meanings(texts if is_text else (text for text in texts if not text[:1].isalnum()))
+        if is_text or any(cells.is_structured(text, key) for text, key in keys.items()):
+            keys = {text: text if key is None and text else key for text, key in cells.meanings(texts).items()}
+            found["key"] = cells.decoded(given["key"], keys)
+    if is_text:
+        found["process"] = [None if name == "" else name for name in given["process"]]
+        found["completed"] = [None if _is_blank(time) else time for time in given["completed"]]
+    return found
+
+
+def _is_blank(cell: Any) -> bool:
+    return cells.is_missing(cell) or (isinstance(cell, str) and cell.lower() in cells.NULLS)
+
+
+def _values_from_text(given: Mapping[str, Any], *, is_text: bool) -> dict[str, Any]:
+    """Convert the columns of values that are text. In a frame, text stays text unless a column has lost its types."""
+    names = [name for name in _VALUES if name in given]
+    columns = {name: cells.meanings(texts) for name in names if (texts := cells.texts_of(given[name]))}
+    if not columns or not (is_text or any(map(cells.lost_types, columns.values()))):
+        return {}
+    others = [cell for name in names if name not in columns for cell in tables._listed(given[name])]
+    others = [cell for cell in others if not cells.is_missing(cell)]
+    if not all(isinstance(cell, int | float) for cell in others):  # a column of objects, which no file has flattened
+        return {}
+    values = {text: value for column in columns.values() for text, value in column.items()}
+    is_plain = tables.distinct_kinds(given["kind"]) <= tables.PLAIN
+    if is_plain and not (is_text or others or any(cells.is_structured(*pair) for pair in values.items())):
+        return {}  # texts are only compared with texts
+    found = {name: cells.decoded(given[name], values) for name in columns}
+    if not _keep_appended_text(given, found, values):
+        cells.refuse_unclear_numerals(values, set(others))
+    return found
+
+
+def _keep_appended_text(given: Mapping[str, Any], found: Mapping[str, list[Any]], values: Mapping[str, Any]) -> bool:
+    """Restore the text of keys on which appends extend a string, so that 1 and 2 give 12. Return whether any do."""
+    kinds = given["kind"]
+    results = [*found.get("result", ()), *found.get("value", ())] if "append" in kinds else ()
+    if not results or any(isinstance(result, list | tuple) for result in results):
+        return False
+    keys = list(map(repr, given.get("key", [None] * len(kinds))))
+    extended = {key for key, kind in zip(keys, kinds, strict=True) if kind == "append"}
+    for row in (row for row, key in enumerate(keys) if key in extended):
+        for name in found.keys() - {"initial"}:
+            if type(values.get(given[name][row])) in (int, float):
+                found[name][row] = given[name][row]
+    return True
+
+
+def _doubts_of_unknown_columns(table: Sequence[tuple[Any, Any]], given: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a doubt if a column that is not used may be one that the table lacks."""
+    lacking = [name for name in ("argument", "result") if name not in given and "value" not in given]
+    lacking += [name for name in ("key", "status") if name not in given]
+    unknown = [
+        ascii(str(name))
+        for position, (name, column) in enumerate(table if lacking else ())
+        if tables.heading(name) not in given
+        and not (position == 0 and tables.heading(name) in ("", "unnamed: 0", "index"))  # the index of a frame
+        and not all(map(_is_blank, column))
+    ]
+    if unknown:
+        yield (
+            f"the column {' or '.join(unknown)} may be the {' or '.join(lacking)}, which the table lacks, or may mean "
+            "nothing to the check. Rename it, or else drop it; for a CSV file, pass ignore=[NAME] (--ignore NAME)"
+        )
+
+
+def _doubts_of_value(given: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a doubt if the column ``value`` contradicts the argument or the result."""
+    for name in ("argument", "result") if "value" in given else ():
+        rows = zip(given["kind"], *(tables._listed(given.get(it, ())) for it in ("value", name)), strict=False)
+        differing = [
+            row
+            for row, (kind, value, cell) in enumerate(rows)
+            if not cells.is_missing(value) and value != cell and tables.is_value_field(name, kind)
+        ]
+        yield from tables.doubt_of_rows(differing, f"value and {name} differ. Keep only one of these columns")
+
+
+def _doubts_of_status(given: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a doubt if a table has no status, and the result of a write, which checkers ignore, may be a failure."""
+    results = given.get("result")
+    if "status" in given or results is None or (isinstance(results, np.ndarray) and results.dtype.kind not in "OUb"):
+        return
+    results = tables._listed(results)
+    if {str, bool}.isdisjoint(map(type, results)):
+        return
+    arguments = given.get("argument", given.get("value", [None] * len(results)))
+    rows = [
+        row
+        for row, (kind, result) in enumerate(zip(given["kind"], results, strict=True))
+        if kind in ("write", "w", "W", "put", "set")
+        and isinstance(result, str | bool)
+        and str(result).lower() not in _SUCCESSES
+        and result != arguments[row]
+    ]
+    if rows:
+        problem = f"the result {results[rows[0]]!a} of a write may mean that it failed. Add a column status"
+        yield from tables.doubt_of_rows(rows, f"{problem}, with ok, fail or info")
+
+
+def for_pandas(columns: Mapping[str, Any], rows: int) -> dict[str, Any]:
+    """Return the fields of the operations, and the optional columns on which verdicts depend."""
+    table = tables.fields(columns, slice(0, rows)) | {name: columns[name] for name in OPTIONAL if name in columns}
+    for name in table.keys() & {"key", "argument", "result", "stamp"}:
+        types = set(map(type, column := table[name]))
+        if (
+            int in types
+            and len(types) > 1
+            and any(type(it) is int and abs(it) >= cells.MAX_EXACT_FLOAT for it in column)
+        ):
+            table[name] = np.fromiter(column, dtype=object)  # pandas would round them to floats
+    return table
+
+
+def for_arrow(columns: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the columns of a typed table. If text would be read back as other values, all values are JSON."""
+    table = {name: columns[name] for name in (*COLUMNS, "latency", *OPTIONAL) if name in columns}
+    typed = {name: alike(table[name]) for name in _VALUES if isinstance(table.get(name), list)}
+    texts = [name for name in typed if cells.texts_of(table[name])]
+    with suppress(HistoryError):
+        restored = _values_from_text(typed | {"kind": table["kind"]}, is_text=False) if texts else {}
+        if all(restored.get(name, table[name]) == table[name] for name in texts):
+            return table | typed
+    quoted = {
+        name: [cell if cell is None else json.dumps(cell, ensure_ascii=False) for cell in typed[name]] for name in texts
+    }
+    return table | typed | quoted
 
 
 def _missing(column: Any) -> list[int]:

@@ -187,7 +187,7 @@ def rows(ops: Iterable[tuple[object, Any]]) -> list[dict[str, Any]]:
 def row(op: Any, location: object) -> dict[str, Any]:
     """Convert an operation to a dict with all fields. The status is a code, and missing times are None.
 
-    The dict has a text under ``doubt`` if a field was ignored or assumed.
+    The dict has a text under ``doubt`` if a field is missing or unused, so that no verdict is possible.
     """
     allowed = "an Operation, a tuple, or a dict with " + ", ".join(COLUMNS)
     if isinstance(op, Mapping):
@@ -205,9 +205,11 @@ def row(op: Any, location: object) -> dict[str, Any]:
     if "value" in given:
         field = value_field(given["kind"], location)
         if given.setdefault(field, given["value"]) is not given["value"] and repr(given[field]) != repr(given["value"]):
-            doubt = f"the field value is ignored, because the field {field} is given too"
+            doubt = f"value and {field} differ. Keep only one of these fields"
     if "latency" in given and "completed" not in given:
-        doubt = "the field latency is ignored; give the time of the response as completed"
+        doubt = (
+            "there is a latency, but no time of the response. If it returned, give completed, and otherwise no latency"
+        )
     full = {
         "process": str(given.get("process", 0)),
         "kind": given["kind"],

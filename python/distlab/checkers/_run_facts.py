@@ -36,6 +36,7 @@ class RunFacts(NamedTuple):
     unknown_start: str | None = None  # the reason why the initial state is not known, if it is not
     lacks_writes: bool = False  # whether it is a selection without writes that its operations may have seen
     missing_data: str | None = None  # the operations that are missing, if any; the history cannot be checked then
+    doubt: str | None = None  # the reason why its source has two readings, if it has; it cannot be checked then
     is_sharded: bool = False  # whether the keys are in several stores, each of which counts its own fencing tokens
     promise: str | None = None  # the consistency model of the system's fault model
     advice: str = ""  # says what to check instead, if the system does not promise linearizability

@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Any
 
 from ._schedule_rules import Findings
-from ._schedule_text import read_schedule
+from ._schedule_text import Action, read_schedule
 
 
 def _findings(text: str) -> Findings:
-    return Findings(read_schedule(text, "history")).without_locks()
+    return Findings(read_schedule(text, "history", is_accepted=True)).without_locks()
 
 
-def rows(text: str) -> list[tuple[Any, ...]]:
+def rows(steps: list[Action]) -> list[tuple[Any, ...]]:
     """Return a row of a history for each transaction. A write stores its position, from 1."""
-    schedule, found = _findings(text), []
+    schedule, found = Findings(steps).without_locks(), []
     actions = schedule.actions
     writes = {op: index if op.kind == "w" else schedule.native.last_write(index) for index, op in enumerate(actions)}
     values = {op: 0 if write is None else actions[write].at + 1 for op, write in writes.items()}

@@ -11,7 +11,6 @@ from .. import _core
 from .._support._accepted_forms import SCHEDULE, showing_form
 from .._support._scanner import ARROW, Scanner, plain
 from ..errors import ParameterError
-from ..errors.vacuous import quietly
 
 MAX_TRANSACTIONS = 50
 MAX_OPERATIONS = 200
@@ -87,17 +86,16 @@ def native_schedule(actions: Sequence[Action]) -> _core.TransactionSchedule:
     return _core.TransactionSchedule([(step.kind, transaction_number(step.transaction), step.item) for step in actions])
 
 
-def read_schedule(text: str, parameter: str) -> list[Action]:
-    """Return the operations of a schedule."""
+def read_schedule(text: str, parameter: str, *, is_accepted: bool = False) -> list[Action]:
+    """Return the operations of a schedule. ``is_accepted`` is as for a :class:`Scanner`."""
     with showing_form(SCHEDULE, text, lambda other: _actions(Scanner(other, parameter))):
-        return _actions(Scanner(text, parameter))
+        return _actions(Scanner(text, parameter, is_accepted=is_accepted))
 
 
 def computations(text: str) -> list[str]:
     """Return the local computations of a valid schedule, such as ``A := A + 1``, which are no operations."""
-    scanner = Scanner(text, "transactions")
-    with quietly():
-        _actions(scanner)
+    scanner = Scanner(text, "transactions", is_accepted=True)
+    _actions(scanner)
     return scanner.unused
 
 
@@ -155,9 +153,8 @@ def _operations(scanner: Scanner) -> Iterable[tuple[re.Match[str], int]]:
     if heading := scanner.take(rf"{_RULES}({_STEPS})(?={_ROWS})(?={_RULES}[ |]*+(?-i:T))"):
         has_stray = heading[1].count("|") > 2 and re.search(r"\w +\w|\b[0-9].*t", heading[1])  # as in "|0|t1|t2 3|"
         if has_stray or any(int(one) >= int(other) for one, other in pairwise(re.findall("[0-9]+", heading[1]))):
-            scanner.doubt(
-                "the columns are read from left to right; give each one step, in rising order", heading.start(1)
-            )
+            readings = "time may run from left to right, or as these steps say"
+            scanner.doubt(f"{readings}; give each column one step, in rising order", heading.start(1))
         return _rows(scanner)
     if scanner.peek(_RULES + _HEADINGS):
         return _table(scanner)
@@ -174,7 +171,7 @@ def _operations(scanner: Scanner) -> Iterable[tuple[re.Match[str], int]]:
         return sorted(listed, key=lambda step: max(scanner.raw.count("\t", step[0].start(), step[0].start("kind")), 1))
     if _looks_like_rows(scanner, listed[:MAX_OPERATIONS]):
         advice = "if time runs to the right, begin each row with its name, as in 'T1:', and otherwise use one line"
-        scanner.doubt(f"the operations are read line by line; {advice}", start)
+        scanner.doubt(f"time may run line by line, or to the right; {advice}", start)
     return listed
 
 
@@ -253,7 +250,8 @@ def _table(scanner: Scanner) -> Iterator[tuple[re.Match[str], int]]:
             if re.search(
                 r"(?i)\b(?:read|write|commit|abort|rollback|lock|unlock)\b", computation[0]
             ) and not scanner.peek(r" *[(\[]"):
-                scanner.doubt(f"{computation[0]!a} is read as a computation, not as an operation", computation.start())
+                readings = f"{computation[0]!a} may be a computation or an operation"
+                scanner.doubt(f"{readings}; leave it out, or write it as in read(A)", computation.start())
             continue
         found = _operation(scanner, _CELL_FORMS, "an operation such as read(A), W(A), lock-S(A), A := A + 1 or commit")
         above = [heading for heading in headings if columns(heading) & columns(found)]
@@ -263,12 +261,14 @@ def _table(scanner: Scanner) -> Iterator[tuple[re.Match[str], int]]:
             raise scanner.error("one transaction in each row, so that the order is known", found.start())
         prefix = re.compile(r"T([0-9]+) \Z").search(scanner.raw, 0, found.start())
         if prefix and prefix[1] != above[0][1] and columns(prefix) & columns(above[0]):
-            scanner.doubt(f"T{prefix[1]} is read as a step, and its operation as one of {above[0][0]}", prefix.start())
+            readings = f"T{prefix[1]} may be a step of {above[0][0]}, or the transaction of this operation"
+            scanner.doubt(f"{readings}; leave it out, or move the operation to its column", prefix.start())
         yield found, int(above[0][1])
     for earlier, step in pairwise(steps):
         acting = {owners.get(scanner.text.count("\n", 0, row.end())) for row in (earlier, step)} - {None}
         if int(step[1]) == int(earlier[1]) and len(acting) > 1:
-            scanner.doubt("two transactions share this step, and the upper one is read as the earlier", step.start(1))
+            readings = "two transactions share this step, so either may be the earlier"
+            scanner.doubt(f"{readings}; give each row a step of its own", step.start(1))
     for heading in headings:
         if heading not in owners.values() or sum(int(other[1]) == int(heading[1]) for other in headings) > 1:
             raise scanner.error("each heading once, with an operation below it", heading.start())

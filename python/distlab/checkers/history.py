@@ -17,20 +17,14 @@ from .._support import _deferred
 from .._support import _history_notation as notation
 from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
-from .._support._exports import batches, decoded, exported, reserving
+from .._support._exports import batches, exported, reserving
 from .._support._room import fits, require_after_stop
-from ..errors import (
-    AssumptionWarning,
-    HistoryError,
-    ParameterError,
-    ParameterTypeError,
-    WarningScope,
-    warn,
-)
+from ..errors import HistoryError, ParameterError, ParameterTypeError, WarningScope, warn
 from ..errors._tla import advises_on_tla
 from ..frames import Coded, Columns, data_frame
 from . import _history_assumptions as assumptions
 from . import _history_columns as tables
+from . import _history_csv as csv
 from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
@@ -38,7 +32,7 @@ from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
 from ._history_layout import Layout
 from ._run_facts import RunFacts, lacks_writes
-from ._schedule_text import looks_like_a_schedule
+from ._schedule_text import looks_like_a_schedule, read_schedule
 from .records import Latency, table
 
 if TYPE_CHECKING:
@@ -95,8 +89,8 @@ class History(Savable, WarningScope):
 
     Every cluster records one. You can also create one from operations (:meth:`from_ops`), columns or data frames
     (:meth:`from_columns`), transactions in flat arrays (:meth:`from_transactions`), Jepsen's EDN
-    (:meth:`from_edn`), JSON lines (:meth:`from_jsonl`), call and return events (:meth:`from_events`), or a short
-    text notation (:meth:`parse`).
+    (:meth:`from_edn`), JSON lines (:meth:`from_jsonl`), CSV (:meth:`from_csv`), call and return events
+    (:meth:`from_events`), or a short text notation (:meth:`parse`).
 
     The status of an operation is ``ok`` (it took effect), ``fail`` (it did not, and never will) or ``info``
     (indeterminate: it may take effect at any later time, or never). A process runs one operation at a time; after an
@@ -263,7 +257,7 @@ class History(Savable, WarningScope):
             - ``"columns"``: time runs to the right, as in a textbook. An operation lasts from its first to its last
               character, or as long as its bar, as in ``|--W(x,1)--|``. So operations that share a column are
               concurrent, unless one's bar opens where the other's closes. A bar may be on the line below. Rows of a
-              table may have cells between ``|`` or tabs, one for each step. Open and unused bars cause a warning.
+              table may have cells between ``|`` or tabs, one for each step. Open and unused bars are refused.
               Below a heading such as ``| Time | Alice | Bob |``, each column is a process and each row a step.
             - ``"lockstep"``: the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s after the end
               of the previous one if that is later.
@@ -274,7 +268,7 @@ class History(Savable, WarningScope):
         Raises
         ------
         HistoryError
-            If the text is not a valid history; the error names line and column.
+            If the text is not a valid history, or has two plausible readings; the error names line and column.
 
         Examples
         --------
@@ -292,7 +286,7 @@ class History(Savable, WarningScope):
         is_schedule = initial is None and looks_like_a_schedule(text)
         initial = notation.native_initial(text, initial)
         typed = texts.lines(texts.clean(text))
-        cleaned = _core.History.standard_spelling(typed)  # for the layout and the warnings
+        cleaned = _core.History.standard_spelling(typed)  # for the layout and the doubts
         notation.refuse_long_numbers(cleaned)
         if times is not None:
             times = units.choice(times, "times", ("columns", "lockstep"))
@@ -311,20 +305,20 @@ class History(Savable, WarningScope):
             if not is_schedule or notation.has_numbered_accesses(cleaned):
                 raise
         else:
-            doubts: list[str] = []
             if is_schedule:
                 history._schedule = text
             else:
-                history._headings, doubts = assumptions.checked_headings(cleaned, history, times)
+                history._headings = assumptions.checked_headings(cleaned, history, times)
                 history._untimed = None if times else assumptions.untimed_text(cleaned, history)
-            warn(AssumptionWarning, "ambiguous notation", *notation.doubts(cleaned, initial), *doubts)
+                notation.refuse_names_in_two_cases(history.native)
+            notation.refuse(notation.doubts(cleaned, initial))
             return history._keep_initial_mapping(initial)
         return cls._of_schedule(text)
 
     @classmethod
-    def _of_schedule(cls, text: str) -> History:
+    def _of_schedule(cls, text: str, *, is_accepted: bool = False) -> History:
         try:
-            rows = schedules.rows(text)
+            rows = schedules.rows(read_schedule(text, "history", is_accepted=is_accepted))
         except ParameterError as error:
             problem = (
                 f"{str(error).removeprefix('history: ')} (read as a schedule; a history is 'P1: W(x)1 | P2: R(x)1')"
@@ -383,9 +377,12 @@ class History(Savable, WarningScope):
         for name in set().union(*(row.keys() for row in rows)) - columns.keys():
             columns[name] = [row.get(name) for row in rows]
         untimed, doubts = columns.pop("is_untimed", None), columns.pop("doubt", [])
-        for doubt in filter(None, dict.fromkeys(doubts)):
-            if doubt != tables.NO_PROCESS or None in doubts:
-                tables.warn_of_rows([row for row, other in enumerate(doubts) if other == doubt], doubt)
+        columns["doubts"] = [
+            text
+            for doubt in filter(None, dict.fromkeys(doubts))
+            if doubt != tables.NO_PROCESS or None in doubts
+            for text in tables.doubt_of_rows([row for row, other in enumerate(doubts) if other == doubt], doubt)
+        ]
         history = cls._from_normalized(columns, initial, np.float64)
         if untimed is not None and len(rows) <= assumptions.MAX_OPERATIONS:
             history._untimed = "list", tuple(map(bool, untimed))
@@ -394,17 +391,19 @@ class History(Savable, WarningScope):
     @classmethod
     def _from_normalized(cls, columns: dict[str, Any], initial: Any, time: type | None = None) -> History:
         """Create and validate a history from normalized columns. ``time`` is an optional dtype for the times."""
-        status = np.asarray(columns["status"], dtype=np.uint8)
+        status, doubts = np.asarray(columns["status"], dtype=np.uint8), columns.pop("doubts", [])
         positions = {name: columns.pop(name) for name in ORDER if name in columns}
         exact = {name: columns.pop(name) for name in EXACT if name in columns}
         if len(exact) == len(EXACT):
             given = tables.exact_times(columns | exact)
+        elif exact:
+            raise HistoryError("columns", list(exact), f"both or neither of {' and '.join(EXACT)}")
         else:
-            tables.warn_of_columns(exact, (*COLUMNS, f"and both or neither of {' and '.join(EXACT)}"))
             given = tables.times(columns["invoked"], columns["completed"])
         if time is not None:
             given.update((name, given[name].astype(time)) for name in ("invoked", "completed"))
-        status = tables.pending_as_info(status, given["completed"], columns.get("result"))
+        doubts += tables.doubts_of_pending(status, given["completed"], columns.get("result"))
+        status = tables.pending_as_info(status, given["completed"])
         given.update(tables.order(positions, given["completed"]))
         if "word" in columns:
             columns["word"] = [
@@ -415,8 +414,7 @@ class History(Savable, WarningScope):
             columns["question"] = np.zeros(len(status), np.bool_) if questions is None else questions
         history = cls({**columns, "status": status, **given}, initial)
         _ = history.native
-        tables.warn_of_misplaced_values(columns)
-        return history
+        return history._with_facts(doubt=next(chain(doubts, tables.doubts_of_values(columns)), None))
 
     @classmethod
     def from_columns(cls, columns: Any, initial: Any = None) -> History:
@@ -428,9 +426,10 @@ class History(Savable, WarningScope):
             The columns ``process, kind, invoked, completed`` are required. Optional are ``key, argument, result``,
             ``status`` (codes or names; default: all ok), and the others listed for :attr:`columns`. A column ``value``
             may replace ``argument`` and ``result``; it is the argument, or the result for kinds without an argument,
-            such as ``read`` and ``dequeue``. Other columns are ignored with a warning. An operation that never
-            completed counts as ``info`` unless it failed. Integer arrays are fastest. Since they cannot hold None, the
-            argument of a plain read and the result of a plain write are ignored.
+            such as ``read`` and ``dequeue``. An operation that never completed counts as ``info`` unless it failed.
+            Integer arrays are fastest. Since they cannot hold None, the argument of a plain read and the result of a
+            plain write are ignored. Headings, kinds, times and other columns are as in :meth:`from_csv`. So are the
+            cells of a column that a CSV reader or an export has left as text, such as ``"ok"`` beside ``"1"``.
         initial : object
             The value of registers before the first write.
 
@@ -450,6 +449,31 @@ class History(Savable, WarningScope):
         True
         """
         return cls._from_normalized(sources.of_frame(columns), initial)
+
+    @classmethod
+    def from_csv(
+        cls, source: str | bytes | Path, initial: Any = None, *, ignore: Sequence[str] = (), encoding: str | None = None
+    ) -> History:
+        r"""Read a history from CSV with the columns of :meth:`from_columns`: a path, or the text itself.
+
+        Headings, kinds and statuses may be in any case, and times are numbers or dates. Each cell has its own type: a
+        number, ``true`` or ``false``, nothing (also ``nil``, ``null`` or ``NA``), a list, a mapping or a quoted string
+        in JSON or Python, or else text. ``initial`` and ``encoding`` are as in :meth:`from_edn`.
+
+        Parameters
+        ----------
+        ignore : list of str
+            The headings of columns that mean nothing to a check. Any other unknown column makes a check raise a
+            ``HistoryError`` if it may be the key, the values or the status, because the table lacks that column.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.History.from_csv("Process,Kind,Value,Invoked,Completed\nann,PUT,1,0,1\nbob,GET,1,2,3").check().ok
+        True
+        """
+        ignored = [ignore] if isinstance(ignore, str) else units.listed(ignore, "ignore", "a list of headings")
+        return cls._from_normalized(sources.of_table(csv.columns(texts.text(source, "", encoding), ignored)), initial)
 
     @classmethod
     def from_transactions(cls, *, initial: Any = None, **columns: Any) -> History:
@@ -483,7 +507,8 @@ class History(Savable, WarningScope):
             "elements": empty[:0],
             **{name: tables.array(it) for name, it in columns.items()},
         }
-        tables.warn_of_columns(given.keys() - {*tables.OF_TRANSACTIONS, *ORDER, *EXACT}, tables.OF_TRANSACTIONS)
+        if unknown := given.keys() - {*tables.OF_TRANSACTIONS, *ORDER, *EXACT}:
+            raise HistoryError("columns", min(unknown), f"the arrays {', '.join(tables.OF_TRANSACTIONS)}")
         length = len(given.get("process", ()))
         given["status"] = tables.statuses(given.get("status"), length)
         if "invoked" not in given or "completed" not in given:
@@ -538,9 +563,9 @@ class History(Savable, WarningScope):
         -----
         A completion repeats the function, the key and the written values of its invocation. A process is a number, a
         keyword or a string, and invokes nothing while it waits, or after an ``:info``. Only the events of ``:nemesis``
-        are skipped. As in Jepsen, a failed drain is ignored, and one whose outcome is unknown is refused. A warning
-        counts the events that lack a ``:time`` or ``:value``, and the skipped lines that may have been events. The
-        rules for events and times also apply to a Jepsen log in JSON.
+        are skipped. As in Jepsen, a failed drain is ignored, and one whose outcome is unknown is refused. So is a
+        check of a log in which an event lacks its ``:value``, or a skipped line may have been an event. A warning
+        counts the events that lack a ``:time``. The rules for events and times also apply to a Jepsen log in JSON.
 
         Examples
         --------
@@ -555,9 +580,11 @@ class History(Savable, WarningScope):
         return cls._of_log(*_core.History.from_edn(text, initial, _is_unknown(nil), keyed), initial)
 
     @classmethod
-    def _of_log(cls, native: _core.History, doubts: Iterable[str], initial: Any) -> History:
-        warn(UserWarning, "incomplete log", *doubts)
-        return cls._wrap(native)._keep_initial_mapping(initial)
+    def _of_log(cls, native: _core.History, gaps: Sequence[str], initial: Any) -> History:
+        untimed = [gap for gap in gaps if "has no :time" in gap]  # the lines give the order, so verdicts stay true
+        warn(UserWarning, "incomplete log", *untimed)
+        doubt = next((f"{gap}. Correct or delete such lines" for gap in gaps if gap not in untimed), None)
+        return cls._wrap(native)._keep_initial_mapping(initial)._with_facts(doubt=doubt)
 
     @classmethod
     def from_events(cls, events: Iterable[Any], initial: Any = None) -> History:
@@ -664,7 +691,7 @@ class History(Savable, WarningScope):
         """Export the operations as an Arrow table, with null for missing responses: :func:`distlab.arrow.stream`."""
         from ..arrow import stream
 
-        table = {name: self.columns[name] for name in (*COLUMNS, "latency")}
+        table = sources.for_arrow(self.columns)
         return stream(table | {"status": Coded(table["status"], STATUS)}, len(self), requested_schema)
 
     @property
@@ -675,7 +702,7 @@ class History(Savable, WarningScope):
             columns, exact = dict(self._columns or {}), isinstance(self.spec, type)
             if exact and "word" in columns:
                 columns["kind"] = columns["word"]
-            if any(isinstance(kind, str) and kind in tables.TRANSACTION_KINDS for kind in columns["kind"]):
+            if tables.distinct_kinds(columns["kind"]) & tables.TRANSACTION_KINDS:
                 given = [columns[name] for name in ("argument", "result")]
                 argument, result = (repeat(None) if it is None else it for it in given)
                 columns["accesses"] = [
@@ -690,6 +717,11 @@ class History(Savable, WarningScope):
         fits(300 * len(self), "the length of the history", len(self), threads=1)
         # A check has a thread. Without address space for its heap, glibc maps a page for each of its allocations.
         require_after_stop(1500 * len(self) + min(50_000 * len(self), 140 << 20), "checking the history")
+
+    def _require_one_reading(self) -> None:
+        """Raise an error if a verdict could depend on a part of the source that was not understood."""
+        if self._facts.doubt:
+            raise HistoryError("history", self, problem=self._facts.doubt)
 
     def _for_spec(self, spec: Any) -> History:
         """Return the history as ``spec`` needs it. For a state machine class, get and read are distinct kinds."""
@@ -708,7 +740,7 @@ class History(Savable, WarningScope):
 
     def _operations(self, columns: Mapping[str, Any], rows: slice) -> list[Operation]:
         """Return the operations in a range of rows."""
-        operations = list(map(Operation._make, zip(*_fields(columns, rows).values(), strict=True)))
+        operations = list(map(Operation._make, zip(*tables.fields(columns, rows).values(), strict=True)))
         if ORDER[0] in columns:
             for op, invoked, completed in zip(operations, *(columns[name][rows] for name in ORDER), strict=True):
                 op._events = (self._source, int(invoked), int(completed))
@@ -749,6 +781,8 @@ class History(Savable, WarningScope):
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
+        if self._schedule or (self._untimed and (self._untimed[0] != "list" or any(self._untimed[1]))):
+            raise HistoryError("history", self, problem="operations without times have no latencies. Give their times")
         facts, columns = self._facts, self.columns
         if self._requested is not None:
             columns = {**columns, "invoked": self._requested, "latency": columns["completed"] - self._requested}
@@ -778,7 +812,7 @@ class History(Savable, WarningScope):
         """Return some of the operations as a new history.
 
         It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
-        If it may have seen a write that was left out of a cluster's history, a failed check warns.
+        If it may have seen a write that was left out of a cluster's history, a failed check has no verdict.
 
         Parameters
         ----------
@@ -832,13 +866,13 @@ class History(Savable, WarningScope):
         columns, skipped = self.columns, EXACT if self._has_integer_times() else ()
         optional = [name for name in tables.OPTIONAL if name in columns and name not in skipped]
         pieces = (
-            jsonl.lines(_fields(columns, rows) | {name: tables._listed(columns[name][rows]) for name in optional})
+            jsonl.lines(tables.fields(columns, rows) | {name: tables._listed(columns[name][rows]) for name in optional})
             for rows in batches(len(self), "exporting the history")
         )
         return exported(pieces, path, "exporting the history")
 
     def to_pandas(self) -> Any:
-        """Return ``pandas.DataFrame(history)``, but convert whole columns instead of each operation.
+        """Return a data frame of the operations, with those optional :attr:`columns` that the history has.
 
         Examples
         --------
@@ -848,7 +882,7 @@ class History(Savable, WarningScope):
         """
         columns, task = self.columns, "converting the history"
         with reserving(_FIELD_BYTES * len(self), task):
-            table = _fields(columns, slice(0, len(self))) | {"status": Coded(np.asarray(columns["status"]), STATUS)}
+            table = sources.for_pandas(columns, len(self)) | {"status": Coded(np.asarray(columns["status"]), STATUS)}
         return data_frame(table, len(self), task)
 
     def to_edn(self, path: str | Path | None = None) -> str | None:
@@ -949,37 +983,6 @@ def _importable(spec: str | type | None) -> str | type | None:
     except (pickle.PicklingError, AttributeError, TypeError):
         return None
     return spec
-
-
-def _fields(columns: Mapping[str, Any], rows: slice) -> dict[str, list[Any]]:
-    """Return the values of each field of :class:`Operation` in a range of rows."""
-    return {
-        "process": list(map(str, _cells(columns["process"], rows))),
-        "kind": list(columns["kind"][rows]),
-        **{name: _cells(columns[name], rows) for name in ("key", "argument", "result")},
-        "status": decoded(np.asarray(columns["status"][rows]), STATUS),
-        **{name: _times(columns[name], columns.get(f"{name}_ns"), rows) for name in ("invoked", "completed")},
-    }
-
-
-def _cells(column: Any, rows: slice) -> list[Any]:
-    """Return some cells of a column, with Python's types for numpy's scalars. A missing column has None."""
-    if column is None:
-        return [None] * (rows.stop - rows.start)
-    if isinstance(column, np.ndarray) and column.ndim == 1 and column.dtype != object:
-        return list(column[rows].tolist())
-    cells = list(column[rows])
-    if any(issubclass(kind, np.generic) for kind in set(map(type, cells))):
-        return [cell.item() if isinstance(cell, np.generic) else cell for cell in cells]
-    return cells
-
-
-def _times(times: Any, exact: Any, rows: slice) -> list[Any]:
-    """Return some times as floats, or as the integers in ``exact`` where the floats are only their rounded form."""
-    shown: list[float] = np.asarray(times[rows], np.float64).tolist()
-    if exact is None:
-        return shown
-    return [int(whole) if float(whole) == time else time for whole, time in zip(exact[rows], shown, strict=True)]
 
 
 def _is_unknown(nil: Any) -> bool:

@@ -74,12 +74,13 @@ class TransactionSchedule(Explained, Savable):
 
     def __init__(self, text: str, timestamps: Mapping[str, float] | None = None) -> None:
         self._text = text
+        self._steps = read_schedule(text, "transactions")
         names = self.transactions
         self._timestamps = None if timestamps is None else checked_timestamps(timestamps, names)
 
     @cached_property
     def _steps(self) -> list[Action]:
-        return read_schedule(self._text, "transactions")
+        return read_schedule(self._text, "transactions", is_accepted=True)
 
     @cached_property
     def _with_locks(self) -> Findings:
@@ -238,7 +239,7 @@ class TransactionSchedule(Explained, Savable):
         transaction commits: for a textbook's dirty read see :attr:`anomalies`, and for a snapshot that is no older than
         its transaction, check ``"strong-snapshot-isolation"``.
         """
-        return History._of_schedule(self._text)
+        return History._of_schedule(self._text, is_accepted=True)
 
     def conflict_equivalent(self, other: TransactionSchedule | str) -> bool:
         """Return whether another schedule has the same accesses, and orders all conflicts in the same way."""

@@ -31,6 +31,7 @@ class StaleRead(NamedTuple):
 
 def stale_reads(history: History) -> list[StaleRead]:
     """Return the stale reads of a history, in its order. See :meth:`distlab.History.staleness`."""
+    history._require_one_reading()
     found = []
     for row, missed in history.native.stale():
         read, writes = history[row], sorted((history[it] for it in missed), key=lambda it: it.completed)

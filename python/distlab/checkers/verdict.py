@@ -516,7 +516,7 @@ def _check(
     shrink: bool = True,
 ) -> Verdict:
     """Return the verdict of :func:`check` before any doubt: a vacuous check holds, and assumptions decide."""
-    history = _history(history, spec)
+    history = _history(history, spec, initial)
     expect(TEXT, model=model)
     expect(MAPPING, NONE, versions=versions)
     expect(INTEGER, NONE, states=states)
@@ -524,6 +524,7 @@ def _check(
     expect(FLAG, shrink=shrink)
     limit, states, bytes_ = _budget(time_limit, states, memory)
     history._require_room()
+    history._require_one_reading()
     bytes_ = within_free_memory(bytes_)
     if missing := history._facts.missing_data:
         raise ParameterError("history", history, "a history of all operations", f"it lacks {missing}")
@@ -584,10 +585,10 @@ def _undecided_if_start_unknown(verdict: Verdict, history: History) -> Verdict:
     return verdict._undecided(f"{why} Give that state with initial=")
 
 
-def _history(given: Any, spec: Any) -> History:
+def _history(given: Any, spec: Any, initial: Any) -> History:
     """Return the history to check. Only a specification can give kinds such as ``r1`` another meaning."""
     if isinstance(given, str):
-        return History._of_schedule(given) if looks_like_a_schedule(given) else History.parse(given)
+        return History._of_schedule(given) if looks_like_a_schedule(given) else History.parse(given, initial)
     expect(instance_of(History), history=given)
     history: History = given
     if history._schedule and spec is None and history.spec is None and set(history.columns["kind"]) != {"txn"}:
@@ -908,7 +909,7 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
     >>> dl.classify(dl.History.parse("[R(x,0) W(x,1)] | [R(x,0) W(x,2)]")).weakest
     ('snapshot-isolation',)
     """
-    history = _history(history, spec)
+    history = _history(history, spec, options.get("initial"))
     expect(FLAG, shrink=shrink)
     models, implies = history.native.ladder()
     verdicts, objects = {}, _standard_spec(history.spec if spec is None else spec)

@@ -35,7 +35,7 @@ _FLAGS = ("model", "spec", "initial", "versions", "time_limit", "states", "memor
 """The parameters of ``History.check`` that an error may name."""
 
 
-_MODEL_FLAGS = ("spec", "initial", "versions", "nil", "keyed", "times")
+_MODEL_FLAGS = ("spec", "initial", "versions", "nil", "keyed", "times", "ignore")
 """The flags that only consistency models take. Like ``--model``, they turn off the inference of a workload."""
 
 _LIMIT_FLAGS = ("time_limit", "states", "memory", "shrink")
@@ -125,8 +125,9 @@ def _parser() -> Parser:
         "--format",
         type=str.lower,
         choices=FORMATS,
-        help="Jepsen's history.edn or history.txt, JSON, or 'C1: W(x,1)' (detected)",
+        help="Jepsen's history.edn or history.txt, JSON, CSV, or 'C1: W(x,1)' (detected)",
     )
+    add("--ignore", action="append", metavar="NAME", help="a column of a CSV file that means nothing to the check")
     add("--encoding", metavar="NAME", help=ENCODING_HELP)
     add(
         "--nil",
@@ -243,7 +244,9 @@ def _by_models(source: Source, models: Sequence[str] | None, flags: argparse.Nam
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
         initial = _value(flags.initial, "initial", flags.encoding)
-        history = source.history(initial=initial, nil=flags.nil, keyed=flags.keyed, times=flags.times)
+        history = source.history(
+            initial=initial, nil=flags.nil, keyed=flags.keyed, times=flags.times, ignore=flags.ignore
+        )
         verdicts = _check(history, models, flags, initial)
     if doubt := _doubt_of_input(history, initial):
         verdicts = [verdict if verdict.ok is None else verdict._undecided(doubt) for verdict in verdicts]
@@ -276,8 +279,6 @@ def _is_bank(history: History) -> bool:
 
 def _doubt_of_input(history: History, initial: Any) -> str | None:
     """Return the reason why a verdict would not be about the history that its author means, or None."""
-    if _lacks_values(history):
-        return "no read or write has a value. Give each event of the log its value"
     if isinstance(initial, dict) and not _is_bank(history):
         unstated = sorted(_keys_read_unwritten(history) - set(map(str, initial)))
         if unstated:
@@ -361,15 +362,6 @@ def _check(history: History, models: Sequence[str] | None, flags: argparse.Names
             raise
         hint = "No consistency model describes the workloads echo, unique-ids and kafka; use --workload."
         raise HistoryError("", problem=f"{error}\n{hint}") from None
-
-
-def _lacks_values(history: History) -> bool:
-    """Return whether all operations are reads and writes of null, as in a log whose field of values is misnamed."""
-    if not len(history) or history.native.is_transactional:
-        return False
-    columns = history.columns
-    values = (it for name in ("argument", "result") for it in columns[name])
-    return all(it is None for it in values) and set(columns["kind"]) == {"read", "write"}
 
 
 def _number(text: str) -> float | str:

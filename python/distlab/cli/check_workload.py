@@ -81,7 +81,7 @@ def evident_workloads(source: Source) -> tuple[str, ...]:
     [('unique-ids',), ()]
     """
     text = source.text
-    if source.format == "text" or ":distlab" in text:  # the export of a simulated cluster
+    if source.format in ("text", "csv") or ":distlab" in text:  # the export of a simulated cluster
         return ()
     functions = set(_FUNCTION.findall(text))
     if functions & {"send", "poll", "txn"} and _KAFKA_ACCESS.search(text):

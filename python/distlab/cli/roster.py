@@ -73,6 +73,8 @@ def _names(text: str, path: str, columns: list[str]) -> list[str]:
         return [" ".join(line.split()) for line in lines]
     are_numbers = all(re.fullmatch("[0-9]{1,9}", column) for column in columns)
     rows, indices, headings = _by_numbers(text, columns) if are_numbers else _by_headings(text, columns)
+    if rows and rows[0][1][0] == "Points Possible":  # Canvas has this row below the headings of a gradebook
+        del rows[0]
     names, width = [], len(headings)
     for line, cells in rows:
         name = " ".join(cells[index] for index in indices if index < len(cells) and cells[index])

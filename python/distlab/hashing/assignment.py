@@ -300,9 +300,10 @@ def _read(text: str, parameter: str) -> Iterator[tuple[Any, float]]:
     kind, other = ("key", "server|node") if parameter == "keys" else ("node", "key")
     scanner.check_names(names, kind)
     if word := re.search(rf"(?i)(?<![\w:.-])(?:{other})s?\b", scanner.text):
-        scanner.doubt(f"what follows {word[0]!a} is read as a {kind}; pass nodes and keys separately", word.start())
+        scanner.doubt(f"what follows {word[0]!a} may be nodes or keys; pass nodes and keys separately", word.start())
     if parameter == "nodes" and len(names) == 1 and re.match(r"\s*[^\W\d]{3,}\b\D+\d+[ ,]+\d", scanner.text):
-        scanner.doubt(f"{names[0][1]!a} is read as the only node; for a node at each position, leave it out", 0)
+        advice = f"pass {{{names[0][1]!a}: [...]}}, or leave it out for a node at each position"
+        scanner.doubt(f"{names[0][1]!a} may be the only node, or a title; {advice}", 0)
 
 
 def _refuse_unclear_commas(scanner: Scanner) -> None:

@@ -75,11 +75,12 @@ def _refuse_stray_names(scanner: Scanner, found: list[re.Match[str]], *, are_add
 
 
 def _doubt_names(scanner: Scanner, found: list[re.Match[str]], words: list[str]) -> None:
-    """Warn of names that may be kinds of access, or a number of repetitions."""
+    """Refuse names that may be kinds of access, or a number of repetitions."""
     if len(words) > 3 and {word.lower() for word in words[::2]} == {"r", "w"}:
-        scanner.doubt(f"R and W are read as pages; for a write, type {words[1]}(w)", found[0].start())
+        advice = f"pass a list of pages, or type {words[1]}(w) for a write"
+        scanner.doubt(f"R and W may be pages, or reads and writes; {advice}", found[0].start())
     elif len(words) > 2 and re.fullmatch("x[0-9]+", words[-1]) and "".join(words[:-1]).isalpha():
-        scanner.doubt(f"{words[-1]} is read as a page; write repetitions out", found[-1].start())
+        scanner.doubt(f"{words[-1]} may be a page or a repetition; rename it, or write it out", found[-1].start())
 
 
 _HEADINGS = {

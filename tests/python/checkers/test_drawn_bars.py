@@ -82,14 +82,12 @@ def test_the_inside_of_a_bar_is_its_interval(text, expected):
         ("P1: |-Wx1-|\nP2:\t\t|-Rx0-|", "width of a tab"),
     ],
 )
-def test_a_bar_that_gives_no_certain_times_is_reported(text, problem):
-    with pytest.warns(UserWarning, match=problem):
+def test_a_bar_that_gives_no_certain_times_is_refused(text, problem):
+    with pytest.raises(dl.HistoryError, match=problem):
         spans(text)
 
 
-def test_an_open_bar_lasts_as_long_as_its_dashes_or_for_ever():
-    with pytest.warns(UserWarning, match="is open"):
-        assert spans("|--Wx1----\n ---Rx0-|") == [("C1", 1, 9), ("C2", 1, 7)]
+def test_an_open_bar_of_a_pending_operation_lasts_for_ever():
     assert dl.History.parse("|------Wx1?--\n|-Rx1-|", times="columns").check().ok
 
 

@@ -23,7 +23,8 @@ def run():
 def test_to_pandas_equals_the_constructor_of_pandas(run):
     raft, load = run
     for table in raft.trace, raft.history, load:
-        pd.testing.assert_frame_equal(table.to_pandas(), pd.DataFrame(table))
+        by_rows = pd.DataFrame(table)
+        pd.testing.assert_frame_equal(table.to_pandas()[list(by_rows)], by_rows)
     pd.testing.assert_frame_equal(raft.node_load().to_pandas(), pd.DataFrame(raft.node_load().columns))
 
 

@@ -455,7 +455,7 @@ def test_a_result_without_a_completion_time_is_reported(form):
             return dl.History.from_columns({name: [value] for name, value in op.items()})
         return dl.History.from_ops([op]) if form == "ops" else dl.History.from_jsonl(json.dumps(op) + "\n")
 
-    with pytest.warns(UserWarning, match=r"row 0: the result is ignored.*\(1 in all\)"):
-        assert read(7)[0].status == "info"
+    with pytest.raises(dl.HistoryError, match=r"row 0 \(1 in all\): there is a result"):
+        read(7).check()
     with warnings.catch_warnings(action="error"):
         assert read(None)[0].status == "info"

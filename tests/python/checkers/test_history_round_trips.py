@@ -134,6 +134,8 @@ def random_history(rng, operation):
             row["status"] = "fail"
         if row["result"] is False and "completed" in row and rng.random() < 0.3:
             row["status"] = "fail"
+        if "completed" not in row:
+            row["status"] = "info"
     return in_order(rng, rows)
 
 
@@ -176,9 +178,6 @@ def verdicts(history, spec):
 @pytest.mark.parametrize("spec", SPECS)
 @pytest.mark.usefixtures("bare_verdicts")
 @pytest.mark.thorough
-@pytest.mark.filterwarnings(
-    "ignore:ignored value.* the result is ignored"
-)  # the generator gives pending operations a result
 def test_every_verdict_survives_every_round_trip(spec):
     outcomes = set()
     for seed in range(SEEDS):
@@ -345,7 +344,7 @@ def test_large_integers_in_columns_with_missing_values(frame):
     assert dl.History.from_edn(history.to_edn()).check().ok is False
 
 
-def test_rounded_integers_cause_an_error_or_a_warning():
+def test_rounded_integers_cause_an_error():
     pandas = pytest.importorskip("pandas")
     frame = pandas.DataFrame(
         {
@@ -359,8 +358,9 @@ def test_rounded_integers_cause_an_error_or_a_warning():
     with pytest.raises(dl.HistoryError, match="row 0: argument.*Int64"):
         dl.History.from_columns(frame)
     frame = frame.assign(argument=[1, 2], invoked=[BIG, BIG + 1], completed=[BIG + 1, None])
-    with pytest.warns(UserWarning, match="rounded"):
+    with pytest.raises(dl.HistoryError, match="rounded"):
         dl.History.from_columns(frame)
+    assert len(dl.History.from_columns(frame.assign(invoked=[BIG, BIG + 10_000]))) == 2
 
 
 def test_big_integers_in_a_polars_frame():
@@ -373,8 +373,10 @@ def test_big_integers_in_a_polars_frame():
 
 
 def test_unknown_columns_are_named():
-    with pytest.warns(UserWarning, match="colour"):
-        dl.History.from_columns({"process": [0], "kind": ["read"], "invoked": [0], "completed": [1], "colour": [5]})
+    with pytest.raises(dl.HistoryError, match="colour"):
+        dl.History.from_columns(
+            {"process": [0], "kind": ["read"], "invoked": [0], "completed": [1], "colour": [5]}
+        ).check()
 
 
 def test_concatenated_histories_are_ordered_by_time():

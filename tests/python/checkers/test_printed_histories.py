@@ -28,7 +28,6 @@ def test_method_calls_keep_their_columns():
         dl.History.parse("A: q.deq()")
 
 
-@pytest.mark.filterwarnings("ignore::UserWarning")
 def test_damaged_method_calls_are_read_or_refused():
     text, lengths = "A: q.enq(x) q.deq():x\nB: r.write(1) r.read(1)", set()
     for seed in range(scaled(80, 5_000)):
@@ -41,8 +40,8 @@ def test_damaged_method_calls_are_read_or_refused():
     assert lengths == {4, None}
 
 
-def test_a_removal_with_an_argument_and_no_result_warns():
-    with pytest.warns(dl.AssumptionWarning, match=r"deq\(q\)=x"):
+def test_a_removal_with_an_argument_and_no_result_is_refused():
+    with pytest.raises(dl.HistoryError, match=r"deq\(q\)=x"):
         dl.History.parse("A: enq(q,x) deq(q,x)")
     assert dl.History.parse("A: pop(list,0)=x")[0].argument == 0
 
@@ -84,13 +83,14 @@ def test_the_initial_value_matches_its_spelling_in_the_text(initial, same, other
         assert not dl.History.parse(f"A: R(x,{other}) W(x,{other})", given).check("linearizable").ok
 
 
-def test_nil_beside_a_write_of_zero_warns():
+def test_nil_beside_a_write_of_zero_is_refused():
     text = "P1: W(x)0\nP2:        R(x)NIL"
-    with pytest.warns(dl.AssumptionWarning, match="initial='unset'"):
+    with pytest.raises(dl.HistoryError, match="initial='unset'"):
         dl.History.parse(text, times="columns")
     assert not dl.History.parse(text, "unset", times="columns").check("linearizable").ok
     assert dl.History.parse(text, 0, times="columns").check("linearizable").ok
     assert len(spans(text.replace("W(x)", "W(y)"))) == 2
+    assert dl.check(text, "sequential", initial=0).ok
 
 
 @pytest.mark.parametrize("mark", [";", " \u00b7"])
@@ -156,15 +156,14 @@ def test_the_lines_below_a_heading_belong_to_its_process():
     with pytest.raises(dl.HistoryError, match="line 3, column 7"):
         dl.History.parse("P1:\nW(x)1\nR(x)1 $")
     for text in ("history:\nW(x)1\nR(x)0", "A:\nW(x,1)@[0,3]\nR(x,1)@[1,2]\nB:"):
-        with pytest.warns(dl.AssumptionWarning, match="without a name"):
-            assert [op.process for op in dl.History.parse(text)] == ["C2", "C3"]
+        with pytest.raises(dl.HistoryError, match="without a name"):
+            dl.History.parse(text)
 
 
 @pytest.mark.parametrize("times", [None, "columns"])
-def test_a_line_without_a_name_below_a_named_one_warns(times):
-    with pytest.warns(dl.AssumptionWarning, match="line 2, column 5.*not as part of P1"):
-        history = dl.History.parse("P1: W(x)1\n    R(x)0", times=times)
-    assert [op.process for op in history] == ["P1", "C2"]
+def test_a_line_without_a_name_below_a_named_one_is_refused(times):
+    with pytest.raises(dl.HistoryError, match="line 2, column 5.*a part of P1"):
+        dl.History.parse("P1: W(x)1\n    R(x)0", times=times)
     assert len(dl.History.parse("W(x)1\nR(x)0", times=times)) == 2
 
 
@@ -182,10 +181,10 @@ def test_a_table_has_the_same_order_with_and_without_names():
         assert order("\n".join(lines)) == order("\n".join(f"| P{i} {line}" for i, line in enumerate(lines))), lines
 
 
-def test_marks_that_may_be_cells_or_bars_warn_if_that_changes_the_order():
+def test_marks_that_may_be_cells_or_bars_are_refused_if_that_changes_the_order():
     for text in ("| W(x)1 |\n| | R(x)0 |", "|  W(x)1      | |R(x)2|\n|W(x)2| |R(x)0|"):
-        with pytest.warns(UserWarning, match="cells of a table"):
-            assert dl.History.parse(text, times="columns").check("linearizable").ok == ("W(x)2" not in text)
+        with pytest.raises(dl.HistoryError, match="cells of a table"):
+            dl.History.parse(text, times="columns")
     assert not dl.History.parse("|W(x)1|\n         |R(x)0|", times="columns").check("linearizable").ok
 
 
@@ -218,7 +217,6 @@ def test_all_spellings_of_a_history_have_the_same_operations():
         assert list(dl.History.parse(text)) == list(dl.History.parse(standard)), (seed, text)
 
 
-@pytest.mark.filterwarnings("ignore::UserWarning")
 def test_the_parser_reads_damaged_text_as_it_reads_the_spelling_that_the_layout_sees():
     def read(text):
         try:

@@ -127,8 +127,21 @@ def test_processes_may_have_bullets_and_peers_parentheses():
     fuzz(dl.causality, text)
 
 
-def test_a_name_before_a_send_warns_if_commas_separate_the_other_events():
-    sent = pytest.warns(dl.AssumptionWarning, match=r"'b send m1'.*b=send\(m1\)")
-    with pytest.warns(dl.AssumptionWarning, match="'c receive m1'"), sent:
-        assert dl.causality("P1: a, b send m1; P2: c receive m1, d").relation("b", "c") == "concurrent"
+@pytest.mark.parametrize(
+    "text",
+    [
+        "P1: send(P2) recv(P2); P2: send(P1) recv(P1)",
+        "P: send(q) recv(q); Q: send(p) recv(p)",
+        "P1: send(2) recv(3); P2: send(3) recv(1); P3: send(1) recv(2)",
+    ],
+)
+def test_a_peer_is_not_taken_for_a_message(text):
+    with pytest.raises(dl.ParameterError, match="may be the other process"):
+        dl.causality(text)
+    assert len(dl.causality("P1: send(1) recv(2); P2: send(2) recv(1)").messages) == 2
+
+
+def test_a_name_before_a_send_is_refused_if_commas_separate_the_other_events():
+    with pytest.raises(dl.ParameterError, match=r"'b send m1'.*b=send\(m1\)"):
+        dl.causality("P1: a, b send m1; P2: c receive m1, d")
     assert dl.causality("P1: a, b=send(m1); P2: c (receive m1), d").relation("b", "c") == "before"

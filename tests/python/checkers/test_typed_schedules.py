@@ -260,10 +260,17 @@ def test_rows_may_have_a_heading_of_steps_or_be_short_or_repeated():
     assert not dl.validate("T1: Lock-S(A) Unlock(A) Lock-X(B)").two_phase_locking
 
 
-def test_lines_that_look_like_rows_without_names_warn():
+def test_a_stored_schedule_keeps_a_reading_that_is_now_refused():
+    stored = object.__new__(type(dl.validate("r1(A)")))
+    vars(stored).update(_text="r1(A)       w1(A)\n      r2(A)       w2(A)", _timestamps=None)
+    assert "read as: r1(A) w1(A) r2(A) w2(A)" in str(stored)
+    assert stored.history.check("serializable").ok
+
+
+def test_lines_that_look_like_rows_without_names_are_refused():
     for text in ("r1(A)       w1(A)\n      r2(A)       w2(A)", "\n       w1(A)\nr2(A)"):
-        with pytest.warns(dl.AssumptionWarning, match="line by line"):
-            assert dl.validate(text).orders == [["T1", "T2"]]
+        with pytest.raises(dl.ParameterError, match="line by line"):
+            dl.validate(text)
     assert dl.validate("r1(A)  w1(A)\n      r2(A)  w2(A)").conflict_serializable
 
 

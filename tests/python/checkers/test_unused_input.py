@@ -1,4 +1,4 @@
-"""A reader of histories counts and names what it ignores or assumes."""
+"""A reader of histories refuses a verdict that could depend on what it ignores or assumes."""
 
 import json
 
@@ -38,8 +38,12 @@ def readers(field, lines):
 )
 def test_an_event_that_lacks_a_field_is_reported(field, lines, problem):
     for read in readers(field, lines):
-        with pytest.warns(UserWarning, match=problem):
-            read()
+        if field == "time":
+            with pytest.warns(UserWarning, match=problem):
+                assert read().check().ok
+        else:
+            with pytest.raises(dl.HistoryError, match=problem):
+                read().check()
 
 
 @pytest.mark.parametrize(("field", "lines"), [("time", []), ("time", [1, 2, 4, 5]), ("value", [2]), ("value", [4, 5])])
@@ -52,29 +56,29 @@ def test_a_skipped_line_that_may_be_an_event_is_reported(tmp_path, capsys):
     assert dl.History.from_edn(log) == dl.History.from_edn(f"; a comment\n{TABLE}")
     cut_off = TABLE.replace("1\t:invoke\t:read\tnil", "1\tinv")
     for text, line in (f"{log}INFO  jepsen.util - 1\t:o", 5), (cut_off, 3), (f"2 invoke write 5\n{TABLE}", 1):
-        with pytest.warns(UserWarning, match=f"line {line}, column 1: this line is not an event"):
-            dl.History.from_edn(text)
+        with pytest.raises(dl.HistoryError, match=f"line {line}, column 1: this line is not an event"):
+            dl.History.from_edn(text).check()
     (tmp_path / "history").write_text(text)
-    main([str(tmp_path / "history"), "--no-report"])
-    assert "warning: incomplete log: line 1, column 1" in capsys.readouterr().err
+    assert main([str(tmp_path / "history"), "--no-report"]) == 254
+    assert "line 1, column 1" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("columns", "problem"),
     [
-        ({"res": [1, 1], "stat": [0, 1]}, "2 columns res, stat are ignored"),
-        ({"value": [1, 1], "argument": [2, None], "result": [None, 2]}, "column value is ignored"),
-        ({"invoked_ns": [5, 6]}, "column invoked_ns is ignored"),
-        ({"process": ["a", None]}, "row 1: the process is missing"),
-        ({"process": np.array([np.nan, 1])}, "row 0: the process is missing"),
-        ({"argument": [1, 1]}, "row 1: the argument of a read is ignored"),
-        ({"result": [1, 1]}, "row 0: the result of a write is ignored"),
+        ({"res": [1, 1], "stat": [0, 1]}, "'res' or 'stat' may be"),
+        ({"value": [1, 1], "argument": [2, None], "result": [None, 2]}, "value and argument differ"),
+        ({"invoked_ns": [5, 6]}, "both or neither"),
+        ({"process": ["a", None]}, "row 1 .*the process is missing"),
+        ({"process": np.array([np.nan, 1])}, "row 0 .*the process is missing"),
+        ({"argument": [1, 1]}, "no read has its value as result"),
+        ({"result": [1, 1]}, "no write has its value as argument"),
+        ({}, "no read has a value"),
     ],
 )
 def test_ignored_columns_and_cells_are_reported(columns, problem):
-    with pytest.warns(UserWarning, match=problem) as caught:
-        dl.History.from_columns(COLUMNS | columns)
-    assert [warning.filename for warning in caught] == [__file__]
+    with pytest.raises(dl.HistoryError, match=problem):
+        dl.History.from_columns(COLUMNS | columns).check()
 
 
 @pytest.mark.parametrize(
@@ -111,18 +115,18 @@ def test_a_repeated_column_or_field_is_refused():
     ("row", "problem"),
     [
         ({"kind": "read", "invoked": 0, "completed": 1}, "process is missing"),
-        ({"process": "b", "kind": "read", "invoked": 0, "latency": 1}, "latency is ignored"),
-        (WRITE | {"process": "b", "value": 2}, "value is ignored"),
+        ({"process": "b", "kind": "read", "invoked": 0, "latency": 1}, "a latency, but no time"),
+        (WRITE | {"process": "b", "value": 2}, "value and argument differ"),
     ],
 )
 def test_ignored_and_assumed_fields_of_a_row_are_reported(row, problem):
-    with pytest.warns(UserWarning, match=f"row 1: .*{problem}"):
-        dl.History.from_ops([WRITE, row])
+    with pytest.raises(dl.HistoryError, match=f"row 1 .*{problem}"):
+        dl.History.from_ops([WRITE, row]).check()
 
 
 def test_a_misspelled_array_of_transactions_is_reported():
     arrays = {"process": [0], "invoked": [0], "completed": [1], "starts": [0, 1], "function": [1], "key": [0]}
-    with pytest.warns(UserWarning, match="column stauts is ignored"):
+    with pytest.raises(dl.HistoryError, match="stauts"):
         dl.History.from_transactions(**{k: np.array(v) for k, v in (arrays | {"value": [1], "stauts": [1]}).items()})
 
 

@@ -176,7 +176,7 @@ def test_damaged_files_give_a_verdict_or_a_message(check):
 
 
 @pytest.mark.parametrize("header", ["process,kind,key\n", '"process";"kind";"key"\r\n', "\tprocess\tkind\tkey\n"])
-def test_a_table_is_refused_as_such(check, header):
+def test_a_table_without_times_is_refused_as_such(check, header):
     status, output = check(f"{header}a,write,cart\n")
-    assert status == 254 and "History.from_columns" in output
-    assert "from_columns" not in check("Wx1, Rx1, Rx2\nW(")[1]
+    assert status == 254 and "No line has process, kind" in output
+    assert "No line has" not in check("Wx1, Rx1, Rx2\nW(")[1]

@@ -48,7 +48,7 @@ def test_a_column_keeps_the_order_of_its_process():
         assert drawn(text).check("sequential").ok is False, text
 
 
-def test_a_second_plausible_reading_warns():
+def test_a_second_plausible_reading_is_refused():
     receipts = ("received m2", "deliver m2", "recieve m2", "gets M2", "recvm2", "m1", "recieved", "recv m2 to P2")
     for name, texts in {
         "diagram": [RELAY + end for end in (*receipts, "sned k", "a P4 b", "a; b=recv(m2)", "a; Time: 1 2")],
@@ -60,9 +60,8 @@ def test_a_second_plausible_reading_warns():
         "references": ["R A W B", "A B x3"],
     }.items():
         for text in texts:
-            with pytest.warns(dl.AssumptionWarning, match="read|not used") as caught:
+            with pytest.raises(dl.ParameterError, match="may|suggests|not used"):
                 READERS[name].read(text)
-            assert len(caught) == 1, text
 
 
 @pytest.mark.parametrize("text", ["A 10 B=20, C=30", "A=1, B=2, gamma=3"])

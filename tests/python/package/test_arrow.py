@@ -53,8 +53,10 @@ MIXED = dl.History.from_ops(
 
 def rows_of(history):
     """Yield the operations as the rows that their table should have."""
-    for op in history:
+    order = [name for name in ("invoked_index", "completed_index") if name in history.columns]
+    for number, op in enumerate(history):
         row = op._asdict() | {"latency": op.completed - op.invoked}
+        row |= {name: history.columns[name][number] for name in order}
         yield {name: None if isinstance(it, float) and np.isnan(it) else it for name, it in row.items()}
 
 

@@ -59,6 +59,7 @@ def picture(ops, *, names, bar, is_below=False):
 
 def contents(history):
     """Return what the checkers and plots see of a history. Its Python columns may hold cells that they ignore."""
+    history._require_one_reading()
     return repr(dl.History._wrap(history.native).to_jsonl()), history.initial
 
 
@@ -292,7 +293,7 @@ def read_columns(text):
     return {name: [(row + [None] * len(names))[index] for row in cells] for index, name in enumerate(names)}
 
 
-def frame(rng):
+def frame(rng, read=lambda text: dl.History.from_columns(read_columns(text))):
     names = ("process", "kind", "key", "argument", "result", "status", "invoked", "completed")
 
     def write(records):
@@ -300,8 +301,8 @@ def frame(rng):
 
     records = operations(rng)
     text, edits = write(records), field_edits(records, write)
-    edits += [(f"rename the column {name}", text.replace(name, name.upper())) for name in names]
-    return drawn(rng, text, lambda text: contents(dl.History.from_columns(read_columns(text))), edits)
+    edits += [(f"rename the column {name}", text.replace(name, f"my_{name}")) for name in names]
+    return drawn(rng, text, lambda text: contents(read(text)), edits)
 
 
 def transaction_arrays(rng):
@@ -351,5 +352,6 @@ FORMATS: dict[str, Callable[[random.Random], Drawn]] = {
     "operations in JSON lines": json_operations,
     "operations in a JSON array": partial(json_operations, is_array=True),
     "history as a data frame": frame,
+    "history in CSV": partial(frame, read=dl.History.from_csv),
     "transactions in arrays": transaction_arrays,
 }

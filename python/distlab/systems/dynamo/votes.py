@@ -117,5 +117,5 @@ def _read_votes(text: str) -> dict[str, int]:
     if not has_names and (
         pair := re.search(r"\d *\(\d|\A\W*\d+(?: +\d+ *[,;\n]|, *\d+\))\W*\d|\d,0\d\d", scanner.text)
     ):
-        scanner.doubt("each number is read as the votes of a replica; write '1=2, 2=1' or '2, 1'", pair.start())
+        scanner.doubt("these numbers may all be votes, or some may be names; write '1=2, 2=1' or '2, 1'", pair.start())
     return votes

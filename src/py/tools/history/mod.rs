@@ -153,8 +153,19 @@ impl PyHistory {
         check::spec_name(&name.to_string_lossy())
     }
 
+    /// Returns the standard name of a built-in kind of operation, or `None` if there is no such kind.
+    #[staticmethod]
+    fn kind_name(name: &Bound<'_, PyString>) -> Option<String> {
+        Kind::named(&name.to_string_lossy()).map(|kind| kind.to_string())
+    }
+
     fn __len__(&self) -> usize {
         self.core.len()
+    }
+
+    /// Returns the distinct names of the processes, of the locks, and of the other keys.
+    fn names(&self) -> [Vec<&str>; 3] {
+        show::names(&self.core)
     }
 
     /// Returns the columns with their IDs resolved to Python objects.

@@ -1,5 +1,6 @@
 //! Converts a history to Python columns.
 use distlab_check::consistency::history::{Access, History, Kind, NEVER};
+use distlab_sim::Value;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString};
@@ -55,6 +56,25 @@ pub(super) fn columns<'py>(py: Python<'py>, it: &PyHistory) -> PyResult<Bound<'p
         columns.set_item("accesses", PyList::new(py, accesses)?)?;
     }
     Ok(columns)
+}
+
+/// Returns the distinct names of the processes, of the locks, and of the other keys that are text.
+pub(super) fn names(history: &History) -> [Vec<&str>; 3] {
+    let table = &history.names.values;
+    let (mut locks, mut others) = (vec![false; table.len()], vec![false; table.len()]);
+    for (row, &key) in history.key.iter().enumerate() {
+        match history.kind[row] {
+            Kind::ACQUIRE | Kind::RELEASE | Kind::HOLDER => locks[key as usize] = true,
+            Kind::TXN => history.accesses.of(row).for_each(|(key, _)| others[key as usize] = true),
+            _ => others[key as usize] = true,
+        }
+    }
+    let texts = |is_used: Vec<bool>| {
+        let used = (0..table.len() as u32).filter(|&id| is_used[id as usize]);
+        used.filter_map(|id| if let Value::Text(text) = table.value(id) { Some(&**text) } else { None })
+            .collect()
+    };
+    [history.names.processes.iter().map(|name| &**name).collect(), texts(locks), texts(others)]
 }
 
 /// Converts event positions to an array, with -1 for a missing response.
