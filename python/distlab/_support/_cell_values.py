@@ -13,6 +13,8 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
+import numpy as np
+
 from ..errors import HistoryError
 
 __all__: list[str] = []
@@ -26,12 +28,24 @@ NULLS = ("", "nil", "null", "none", "nan", "nat", "na", "n/a")
 _WORDS: dict[str, Any] = {"true": True, "false": False} | dict.fromkeys(NULLS)
 _WHOLE = re.compile(r"(0|-?[1-9][0-9]{0,600})(\.0+|,0)?")
 _NUMERAL = re.compile(r"[-+]?[0-9.,]{1,40}(?:[eE][-+]?[0-9]{1,3})?")
+_SCIENTIFIC = re.compile(r"-?[0-9](?:\.[0-9]+)?[eE][-+][0-9]{1,2}")
 _OPENINGS = ("[", "(", "{", '"', "set()")
 
 
 def is_missing(cell: Any) -> bool:
     """Return whether a cell is None or nan."""
     return cell is None or (isinstance(cell, float) and cell != cell)
+
+
+def is_plain_text(column: Iterable[Any]) -> bool:
+    """Return whether all cells are None, or text without brackets and quotes. This is faster than converting them."""
+    if isinstance(column, np.ndarray) and column.dtype.kind not in "OU":
+        return False
+    try:
+        joined = "".join([cell for cell in column if cell is not None])
+    except TypeError:
+        return False
+    return not any(opening in joined for opening in _OPENINGS)
 
 
 def is_structured(text: str, value: Any) -> bool:
@@ -69,7 +83,8 @@ def _value(text: str) -> Any:
                 return parse(text)
     elif _NUMERAL.fullmatch(text):
         with suppress(ValueError):
-            return number if repr(number := float(text)) == text else text
+            number = float(text)
+            return number if repr(number) == text or _SCIENTIFIC.fullmatch(text) else text
     return text
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
@@ -66,12 +67,12 @@ def heading(name: object) -> str:
     return str(name).strip().lower()
 
 
-def distinct_kinds(kinds: Iterable[Any]) -> set[Any]:
-    """Return the kinds that occur. Cells that are not hashable are left for the native module to refuse."""
+def distinct(column: Iterable[Any]) -> set[Any]:
+    """Return the distinct kinds or keys of a column; only those that are text, if others are not hashable."""
     try:
-        return set(kinds)
+        return set(column)
     except TypeError:
-        return {kind for kind in kinds if isinstance(kind, str)}
+        return {cell for cell in column if isinstance(cell, str)}
 
 
 def known_spelling(kind: str) -> str:
@@ -122,7 +123,10 @@ def statuses(column: Any, length: int) -> NDArray[np.uint8]:
         and (not len(given) or (given.min() >= 0 and given.max() < len(STATUS)))
     ):
         return given.astype(np.uint8)
-    return np.array([status(word, f"row {i}") for i, word in enumerate(_listed(column))], dtype=np.uint8)
+    words = _listed(column)
+    with suppress(KeyError, TypeError):
+        return np.array(list(map({name: code for code, name in enumerate(STATUS)}.__getitem__, words)), dtype=np.uint8)
+    return np.array([status(word, f"row {i}") for i, word in enumerate(words)], dtype=np.uint8)
 
 
 def pending_as_info(status: NDArray[np.uint8], completed: Any) -> NDArray[np.uint8]:
@@ -165,7 +169,7 @@ def value_field(kind: str, location: object) -> str:
 
 def doubts_of_values(columns: Mapping[str, Any]) -> Iterator[str]:
     """Yield a doubt if reads and writes lack their values, or have them only where checkers ignore them."""
-    kinds = distinct_kinds(columns["kind"])
+    kinds = distinct(columns["kind"])
     reads, writes = kinds & PLAIN & _RESULT_KINDS, kinds & (PLAIN - _RESULT_KINDS)
 
     def has_value(name: str, among: set[str]) -> bool:

@@ -18,6 +18,8 @@ MAX_TITLE_LINES = 50
 
 _DELIMITERS = ",;\t|"
 _LINE = re.compile(r"([^\r\n]*+)(?:\r\n?|\n|\Z)")
+_WITH_COMMAS = re.compile(r"-?[0-9]+(?:,[0-9]+)+(?:\.[0-9]+)?")
+_THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}(?:,[0-9]{3})+(?:\.[0-9]+)?")
 _MAX_HEADER = 10_000
 
 
@@ -57,8 +59,9 @@ def columns(text: str, ignored: Collection[str]) -> list[tuple[str, list[str]]]:
     if unknown := skipped - (set(names) - {*COLUMNS, *OPTIONAL}):
         raise HistoryError("ignore", min(unknown), f"headings that a history does not use, among {found.names}")
     cells = dict(enumerate(_cells(text, found)))
-    for index in map(names.index, ("invoked", "completed")) if found.delimiter == ";" else ():
-        cells[index] = _with_decimal_points(names[index], cells[index])
+    for index, name in enumerate(names):
+        if name in ("invoked", "completed", "argument", "result", "value"):
+            cells[index] = _without_commas(name, cells[index], found.delimiter)
     if "status" in names and "latency" not in names:  # as in History.columns, whose codes are known
         _refuse_bits(cells[names.index("status")])
     return [(found.names[index], column) for index, column in cells.items() if names[index] not in skipped]
@@ -93,16 +96,19 @@ def _cells(text: str, found: Header) -> list[list[str]]:
     return cells
 
 
-def _with_decimal_points(name: str, times: list[str]) -> list[str]:
-    """Replace the decimal commas that spreadsheets write together with semicolons."""
-    with_commas = [time for time in times if "," in time]
-    if with_commas and all(re.fullmatch(r"[1-9][0-9]{0,2},[0-9]{3}", time) for time in with_commas):
-        time = with_commas[0]
-        problem = (
-            f"{time} is {time.replace(',', '.')} or {time.replace(',', '')}. Write the times in one of these forms"
-        )
-        raise HistoryError(name, time, problem=problem)
-    return [time.replace(",", ".") for time in times] if with_commas else times
+def _without_commas(name: str, column: list[str], delimiter: str) -> list[str]:
+    """Rewrite numbers with commas, which separate thousands or, in a file with semicolons, decimals."""
+    numerals = [cell for cell in column if "," in cell and _WITH_COMMAS.fullmatch(cell)]
+    if not numerals or (name not in ("invoked", "completed") and delimiter != ";"):  # the value "1,2" is text
+        return column
+    if not all(map(_THOUSANDS.fullmatch, numerals)):
+        plain = {cell: cell.replace(",", ".") for cell in numerals if cell.count(",") == 1 and "." not in cell}
+    elif any("." in cell or cell.count(",") > 1 for cell in numerals):
+        plain = {cell: cell.replace(",", "") for cell in numerals}
+    else:
+        readings = f"{numerals[0]} is {numerals[0].replace(',', '.')} or {numerals[0].replace(',', '')}"
+        raise HistoryError(name, numerals[0], problem=f"{readings}. Write the numbers in one of these forms")
+    return [plain.get(cell, cell) for cell in column]
 
 
 def _refuse_bits(statuses: list[str]) -> None:

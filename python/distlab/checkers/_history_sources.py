@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import unicodedata
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import compress
 from typing import Any
 
 import numpy as np
@@ -24,6 +26,7 @@ _VALUES = ("argument", "result", "value", "initial")
 """The columns whose cells checkers compare with each other."""
 
 _NUMBERS = ("status", *ORDER, *EXACT, "question", "past", "stamp")
+_WRITES = frozenset(("write", "w", "W", "put", "set"))
 _SUCCESSES = ("ok", "true", "success", "done")
 
 
@@ -151,7 +154,7 @@ def of_table(table: Sequence[tuple[Any, Any]], *, is_typed: bool = False) -> dic
 def _known_kinds(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return the columns that change if built-in kinds are in another case. State machines get the original words."""
     kinds = given["kind"]
-    spellings = {kind: tables.known_spelling(kind) for kind in tables.distinct_kinds(kinds) if isinstance(kind, str)}
+    spellings = {kind: tables.known_spelling(kind) for kind in tables.distinct(kinds) if isinstance(kind, str)}
     if all(kind == spelling for kind, spelling in spellings.items()):
         return {}
     return {
@@ -171,9 +174,9 @@ def _from_text(given: Mapping[str, Any]) -> dict[str, Any]:
             found[name] = cells.decoded(given[name], cells.meanings(texts))
     if texts := cells.texts_of(given.get("key")):
         # Keys are compared only with each other, so plain words in a frame need no conversion.
-        keys = cells.meanings(texts if is_text else (text for text in texts if not text[:1].isalnum()))
+        keys = cells.meanings(texts if is_text or not cells.is_plain_text(texts) else ())
         if is_text or any(cells.is_structured(text, key) for text, key in keys.items()):
-            keys = {text: text if key is None and text else key for text, key in cells.meanings(texts).items()}
+            keys = {text: text if key is None and text else key for text, key in keys.items()}
             found["key"] = cells.decoded(given["key"], keys)
     if is_text:
         found["process"] = [None if name == "" else name for name in given["process"]]
@@ -188,6 +191,10 @@ def _is_blank(cell: Any) -> bool:
 def _values_from_text(given: Mapping[str, Any], *, is_text: bool) -> dict[str, Any]:
     """Convert the columns of values that are text. In a frame, text stays text unless a column has lost its types."""
     names = [name for name in _VALUES if name in given]
+    # Reads and writes only compare their values, so texts that meet no other type need no conversion.
+    only_compares = not is_text and tables.distinct(given["kind"]) <= tables.PLAIN
+    if only_compares and all(cells.is_plain_text(given[name]) for name in names):
+        return {}
     columns = {name: cells.meanings(texts) for name in names if (texts := cells.texts_of(given[name]))}
     if not columns or not (is_text or any(map(cells.lost_types, columns.values()))):
         return {}
@@ -196,9 +203,8 @@ def _values_from_text(given: Mapping[str, Any], *, is_text: bool) -> dict[str, A
     if not all(isinstance(cell, int | float) for cell in others):  # a column of objects, which no file has flattened
         return {}
     values = {text: value for column in columns.values() for text, value in column.items()}
-    is_plain = tables.distinct_kinds(given["kind"]) <= tables.PLAIN
-    if is_plain and not (is_text or others or any(cells.is_structured(*pair) for pair in values.items())):
-        return {}  # texts are only compared with texts
+    if only_compares and not (others or any(cells.is_structured(*pair) for pair in values.items())):
+        return {}
     found = {name: cells.decoded(given[name], values) for name in columns}
     if not _keep_appended_text(given, found, values):
         cells.refuse_unclear_numerals(values, set(others))
@@ -238,6 +244,28 @@ def _doubts_of_unknown_columns(table: Sequence[tuple[Any, Any]], given: Mapping[
         )
 
 
+def of_csv(table: Sequence[tuple[str, list[str]]]) -> dict[str, Any]:
+    """Return the columns of a CSV file, as :func:`of_table` does. Its names may have been typed."""
+    found = of_table(table)
+    keys = found["key"] or ()
+    written = {key for kind, key in zip(found["kind"], keys, strict=False) if kind in _WRITES and isinstance(key, str)}
+    # Programs do use keys that differ in case, so only one that is never written is suspect.
+    unwritten = [key for key in tables.distinct(keys) if isinstance(key, str) and key not in written]
+    processes = [name for name in dict.fromkeys(found["process"]) if name is not None]
+    for noun, names, suspects in ("process", processes, processes), ("key", sorted(written), sorted(unwritten)):
+        spellings = {_folded(name): name for name in names}
+        found["doubts"] += [
+            f"{other!a} and {name!a} may be one {noun} or two. Write them alike, or rename one"
+            for name in suspects
+            if (other := spellings.get(_folded(name), name)) != name
+        ]
+    return found
+
+
+def _folded(name: str) -> str:
+    return unicodedata.normalize("NFKC", name).lower()
+
+
 def _doubts_of_value(given: Mapping[str, Any]) -> Iterator[str]:
     """Yield a doubt if the column ``value`` contradicts the argument or the result."""
     for name in ("argument", "result") if "value" in given else ():
@@ -256,13 +284,14 @@ def _doubts_of_status(given: Mapping[str, Any]) -> Iterator[str]:
     if "status" in given or results is None or (isinstance(results, np.ndarray) and results.dtype.kind not in "OUb"):
         return
     results = tables._listed(results)
-    if {str, bool}.isdisjoint(map(type, results)):
-        return
+    with suppress(TypeError):  # kinds that are not hashable
+        if {str, bool}.isdisjoint(map(type, compress(results, map(_WRITES.__contains__, given["kind"])))):
+            return
     arguments = given.get("argument", given.get("value", [None] * len(results)))
     rows = [
         row
         for row, (kind, result) in enumerate(zip(given["kind"], results, strict=True))
-        if kind in ("write", "w", "W", "put", "set")
+        if str(kind) in _WRITES
         and isinstance(result, str | bool)
         and str(result).lower() not in _SUCCESSES
         and result != arguments[row]

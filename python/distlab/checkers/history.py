@@ -473,7 +473,7 @@ class History(Savable, WarningScope):
         True
         """
         ignored = [ignore] if isinstance(ignore, str) else units.listed(ignore, "ignore", "a list of headings")
-        return cls._from_normalized(sources.of_table(csv.columns(texts.text(source, "", encoding), ignored)), initial)
+        return cls._from_normalized(sources.of_csv(csv.columns(texts.text(source, "", encoding), ignored)), initial)
 
     @classmethod
     def from_transactions(cls, *, initial: Any = None, **columns: Any) -> History:
@@ -702,7 +702,7 @@ class History(Savable, WarningScope):
             columns, exact = dict(self._columns or {}), isinstance(self.spec, type)
             if exact and "word" in columns:
                 columns["kind"] = columns["word"]
-            if tables.distinct_kinds(columns["kind"]) & tables.TRANSACTION_KINDS:
+            if tables.distinct(columns["kind"]) & tables.TRANSACTION_KINDS:
                 given = [columns[name] for name in ("argument", "result")]
                 argument, result = (repeat(None) if it is None else it for it in given)
                 columns["accesses"] = [

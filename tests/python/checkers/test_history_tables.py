@@ -53,6 +53,7 @@ def test_headings_and_kinds_may_be_in_any_case(reader, change):
         lambda text: text.replace(",", "\t").replace("\n", "\r\n"),
         lambda text: "Run 7\n\n" + text.replace(",", " , ").rstrip(),
         lambda text: text.replace("ann,write,x,2", HEAD + "ann,write,x,2"),
+        lambda text: text.replace(",7\n", ',"1,250.75"\n').replace("x,2,", "x,2E+00,"),
         lambda text: gzip.compress(text.encode("utf-16")),
     ],
 )
@@ -144,12 +145,20 @@ def test_a_doubtful_column_stops_checks_but_not_latencies(reader, old, new, prob
         (",2,3\n", ",2\n", "line 3: expected 7 cells"),
         ("bob,read,x,,1", 'bob,read,"x,,1', "line 3: .*stray quote"),
         ("invoked", "start", "No line has process, kind, invoked, completed"),
+        (",7\n", ',"1,250"\n', "1,250 is 1.250 or 1250"),
         ("key", "Result", "result is repeated"),
     ],
 )
 def test_a_damaged_file_is_refused(old, new, problem):
     with pytest.raises(dl.HistoryError, match=problem):
         dl.History.from_csv(FRESH.replace(old, new))
+
+
+def test_names_in_two_cases_stop_a_check_unless_both_keys_are_written():
+    for old, new in ("bob,read,x,,1,6", "Bob,read,x,,1,6"), ("bob,read,x,,1,6", "bob,read,X,,,6"):
+        with pytest.raises(dl.HistoryError, match="or two"):
+            dl.History.from_csv(STALE.replace(old, new)).check()
+    assert dl.History.from_csv(STALE.replace("x,2", "X,2")).check().ok
 
 
 def test_the_command_reads_csv_and_ignores_a_column_on_request(tmp_path, capsys):

@@ -96,7 +96,7 @@ def test_nothing_to_check_is_unknown(check, content):
 
 def test_a_log_without_values_is_not_valid(check):
     status, output = check(formats(1)["edn vector"].replace(":value", ":val"))
-    assert (status, "no read or write has a value" in output) == (2, True)
+    assert (status, "has no :value" in output) == (254, True)
 
 
 def test_an_exhausted_budget_is_unknown(check):

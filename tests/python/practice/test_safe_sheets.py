@@ -189,6 +189,11 @@ def test_a_column_that_does_not_give_names_is_refused(text, column, message, tmp
         read_students(roster(tmp_path, text), [column])
 
 
+def test_the_points_of_a_gradebook_from_canvas_are_no_student(tmp_path):
+    text = 'Student,ID,Lab 1\n    Points Possible,,10\n"Doe, Ann",101,7\n'
+    assert read_students(roster(tmp_path, text), ["Student"]) == ["Doe, Ann"]
+
+
 @pytest.mark.parametrize(
     ("text", "columns"),
     [

@@ -207,7 +207,7 @@ def values_of_results():
         "Gfs.damage": {"node": ["c0", "c1"]},
         "Goroutines": {"costs": [{"goroutine": "1us"}], "go_version": ["1.21"], "phase": [58]},
         "Goroutines.run": {"until": ["2ms"]},
-        "History.from_*": {"nil": ["unknown"]},
+        "History.from_*": {"nil": ["unknown"], "ignore": [["node"]], "encoding": ["hex"]},
         "Job": {
             "reduce": [lambda _, values: sum(values)], "combine": [lambda _, values: sum(values)],
             "partition": [lambda _: 0], "encoding": ["cp1251"], "reduces": [3],
