@@ -157,7 +157,7 @@ def test_traces_are_read(benchmark, packing, tmp_path):
         subprocess.run(["zstd", "-q", "--rm", str(path), "-o", f"{path}.zst"], check=True)
         path = f"{path}.zst"
     benchmark.extra_info["records"] = text.count(b"\n")
-    benchmark.pedantic(lambda: sum(len(it.addresses) for it in memory.iter_lackey(path)), rounds=3)
+    benchmark.pedantic(lambda: sum(len(it.addresses) for it in memory.read_trace(path, chunk=1 << 20)), rounds=3)
 
 
 class PythonLru:

@@ -2466,32 +2466,12 @@ _Requests: TypeAlias = tuple[NDArray[np.uint32], NDArray[np.uint64], NDArray[np.
 class TraceReader:
     """Reads a trace of memory accesses from a file, in batches."""
 
-    @staticmethod
-    def lackey(path: Any, page_bits: int | None, modify: str, malformed: str, fetches: bool) -> TraceReader:
-        """Open a trace written by Valgrind's Lackey."""
-
-    @staticmethod
-    def csv(
-        path: Any,
-        address: str | int | None,
-        kind: str | int | None,
-        size: str | int | None,
-        header: bool | None,
-        delimiter: int | None,
-        base: str,
-        page_bits: int | None,
-    ) -> TraceReader:
-        """Open a trace in CSV format."""
-
-    def detected_columns(self) -> tuple[list[str], int] | None:
-        """Return the names of a CSV file's columns and the index of its addresses, once a row has been read."""
-
+    def __new__(cls, file: Any, given: dict[str, Any]) -> TraceReader: ...
     def next(self, limit: int) -> _References | None:
         """Return the next accesses, at most ``limit``; None at the end."""
 
-    @property
-    def skipped(self) -> int:
-        """The number of lines skipped so far."""
+    def report(self) -> tuple[int, list[tuple[str, str]], int | None]:
+        """Return the number of skipped lines, the assumptions by topic, and the shift of page numbers."""
 
 @final
 class RequestReader:

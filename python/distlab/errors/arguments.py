@@ -126,7 +126,7 @@ class TraceError(ParameterError):
     >>> import io
     >>> import distlab as dl
     >>> try:
-    ...     dl.memory.read_lackey(io.StringIO("I  0401ab70,3\nI  0401"))
+    ...     dl.memory.read_trace(io.StringIO("I  0401ab70,3\nI  0401"))
     ... except dl.TraceError as error:
     ...     print(error.line, error.value)
     2 I  0401

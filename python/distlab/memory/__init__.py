@@ -8,20 +8,20 @@ from .exercises import Exercise, exercise, exercises
 from .geometry import GEOMETRIES, Geometry
 from .mmu import Mmu, Nested, Swap
 from .page_table import PageTable
-from .recorder import Recorder
-from .replayed import OUTCOMES, Counters, Replay, Timetable
-from .tlb import TLBS, WALK_CACHES, Tlb, TlbHierarchy, WalkCache
-from .traces import (
-    MemoryTrace,
-    RequestTrace,
+from .reading import (
     iter_csv,
     iter_lackey,
     iter_oracle_general,
     read_csv,
     read_lackey,
     read_oracle_general,
+    read_trace,
     sample_trace,
 )
+from .recorder import Recorder
+from .replayed import OUTCOMES, Counters, Replay, Timetable
+from .tlb import TLBS, WALK_CACHES, Tlb, TlbHierarchy, WalkCache
+from .traces import MemoryTrace, RequestTrace
 from .translation import PageTableEntry, Translation, Victim, WalkStep
 
 __all__ = [
@@ -67,5 +67,6 @@ __all__ = [
     "read_csv",
     "read_lackey",
     "read_oracle_general",
+    "read_trace",
     "sample_trace",
 ]

@@ -41,7 +41,7 @@ def _sample(column: NDArray[np.uint64]) -> list[int]:
     return sorted(set(column.tolist()))
 
 
-def looks_like_pages(column: NDArray[np.uint64]) -> bool:
+def _looks_like_pages(column: NDArray[np.uint64]) -> bool:
     """Return whether the values are often odd, and tiny, or small and repeated, or a process's page numbers.
 
     Random addresses of bytes are small and odd too, but they seldom repeat.
@@ -65,11 +65,24 @@ def _within(values: list[int], span: range) -> bool:
     return values[len(values) // 10] in span and values[-1] in span
 
 
+def check_page_size(trace: Any, page_bits: int) -> None:
+    """Refuse to divide a trace that was read from page numbers into pages of another size."""
+    read_bits = getattr(trace, "_page_bits", None)
+    if read_bits is not None and read_bits != page_bits:
+        problem = (
+            f"the file was read as the numbers of pages of 2^{read_bits} bytes, but these pages have 2^{page_bits}; "
+            f'read it with page_bits={page_bits}, and unit="pages" if it has page numbers or unit="bytes" if it has '
+            "addresses"
+        )
+        raise ParameterError("page_bits", page_bits, f"{read_bits}, as when the trace was read", problem)
+
+
 def warn_of_pages(given: Any, column: NDArray[np.uint64], page_bits: int, parameter: str = "addresses") -> None:
     """Warn if plain numbers that are used as addresses look like pages. Toy machines do have small addresses."""
+    check_page_size(given, page_bits)
     if page_bits < 10 or hasattr(given, "addresses"):
         return
-    if looks_like_pages(column) or _is_reference_string(column, page_bits):
+    if _looks_like_pages(column) or _is_reference_string(column, page_bits):
         warn(
             RuntimeWarning,
             "pages or addresses",

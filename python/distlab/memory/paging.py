@@ -410,7 +410,8 @@ def simulate(
         writes. None: all are reads. Pages that were written to are written back when evicted; some policies avoid
         evicting them.
     page_bits : int
-        How many low bits of ``refs`` to drop: 12 for addresses with pages of 4 KiB.
+        How many low bits of ``refs`` to drop: 12 for addresses with pages of 4 KiB. A trace that was read from page
+        numbers needs none.
     outcomes : bool, optional
         Whether to record the outcome of each reference; by default for at most 10,000 references. Never recorded for
         several numbers of frames.
@@ -757,6 +758,8 @@ def _references(refs: Any, page_bits: Any) -> tuple[_Pages, int]:
     if isinstance(refs := _read(refs, bits), References):
         refs = refs.pages
     if hasattr(refs, "addresses") and not bits:
+        if (read_bits := getattr(refs, "_page_bits", None)) is not None:  # the file had page numbers
+            return refs.pages(read_bits), 0
         raise ParameterError("page_bits", page_bits, "from 1 to 63 bits, such as 12, because a trace holds addresses")
     if (keys := _numbered_keys(refs)) is not None:
         if bits:

@@ -1,4 +1,4 @@
-"""Memory traces of real programs: reading, writing and using them.
+"""Memory traces of real programs, and how they are used and written.
 
 Record a trace with Valgrind's tool Lackey, which writes a line for every instruction fetch and every data access::
 
@@ -14,10 +14,8 @@ True
 from __future__ import annotations
 
 import os
-import sys
-from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -26,38 +24,17 @@ from .. import _core
 from .._compat._saved import Savable, replacing
 from .._support import _deferred
 from .._support._tables import table
-from .._support._text_files import TextFile
-from ..errors import ParameterError, ParameterTypeError, TraceError, warn
+from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from ._arguments import counted
-from ._csv_assumptions import can_reread, column_of_kinds, inspect_csv
+from ._pages_or_addresses import check_page_size
 from ._paging_room import require_tables
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-__all__ = [
-    "MemoryTrace",
-    "RequestTrace",
-    "iter_csv",
-    "iter_lackey",
-    "iter_oracle_general",
-    "read_csv",
-    "read_lackey",
-    "read_oracle_general",
-    "sample_trace",
-]
+__all__ = ["MemoryTrace", "RequestTrace"]
 
-
-class _Readable(Protocol):
-    def read(self, size: int, /) -> bytes | str: ...
-
-
-TracePath: TypeAlias = str | os.PathLike[str] | _Readable
-"""A path, or a file object open for reading, binary or text."""
-
-_ALL = 2**63 - 1
-_CHUNK = 1 << 20
 _SUFFIXES = {".gz": "gzip", ".zst": "zstd"}
 _PACKINGS = ("none", "gzip", "zstd")
 
@@ -110,8 +87,9 @@ class MemoryTrace(Savable):
     sizes: NDArray[np.uint32]
     skipped: int
 
-    # Set by _assuming. Not a field, so that dataclasses.fields omits it.
+    # Set by _read_as. Not fields, so that dataclasses.fields omits them.
     _assumed: ClassVar[dict[str, str]] = {}
+    _page_bits: ClassVar[int | None] = None  # by which the page numbers of a file became addresses
 
     def __init__(
         self, addresses: ArrayLike, kinds: ArrayLike | None = None, sizes: ArrayLike | None = None, skipped: int = 0
@@ -125,9 +103,11 @@ class MemoryTrace(Savable):
         sizes = _uint32_column(sizes, count, "sizes", 1)
         vars(self).update(addresses=starts, kinds=codes, sizes=sizes, skipped=skipped)
 
-    def _assuming(self, assumed: dict[str, str]) -> MemoryTrace:
+    def _read_as(self, assumed: dict[str, str], page_bits: int | None) -> MemoryTrace:
         if assumed:
             object.__setattr__(self, "_assumed", assumed)
+        if page_bits is not None:
+            object.__setattr__(self, "_page_bits", page_bits)
         return self
 
     def _parts(self) -> dict[str, Any]:
@@ -192,7 +172,9 @@ class MemoryTrace(Savable):
         """
         bits = arguments.whole(page_bits, "page_bits", "an integer from 0 to 63", most=63)
         columns = _core.trace_split(self.addresses, self.kinds, self.sizes, bits)
-        return self if len(columns[0]) == len(self) else MemoryTrace(*columns, self.skipped)._assuming(self._assumed)
+        if len(columns[0]) == len(self):
+            return self
+        return MemoryTrace(*columns, self.skipped)._read_as(self._assumed, self._page_bits)
 
     def pages(self, page_bits: int = 12) -> NDArray[np.uint64]:
         """Return the numbers of the pages that are accessed, in order.
@@ -212,6 +194,7 @@ class MemoryTrace(Savable):
         [0, 0, 1]
         """
         trace = self.split(page_bits)
+        check_page_size(self, page_bits)
         return trace.addresses >> np.uint64(page_bits)
 
     @property
@@ -236,7 +219,7 @@ class MemoryTrace(Savable):
         compression: Literal["none", "gzip", "zstd"] | None = None,
         level: int | None = None,
     ) -> None:
-        """Write the trace in Lackey's text format, which :func:`read_lackey` and other tools read.
+        """Write the trace in Lackey's text format, which :func:`read_trace` and other tools read.
 
         Parameters
         ----------
@@ -267,7 +250,8 @@ class MemoryTrace(Savable):
 
     def __getitem__(self, rows: slice | ArrayLike) -> MemoryTrace:
         at = _rows(rows)
-        return MemoryTrace(self.addresses[at], self.kinds[at], self.sizes[at], self.skipped)._assuming(self._assumed)
+        part = MemoryTrace(self.addresses[at], self.kinds[at], self.sizes[at], self.skipped)
+        return part._read_as(self._assumed, self._page_bits)
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, MemoryTrace):
@@ -298,7 +282,11 @@ class MemoryTrace(Savable):
         rows = []
         for code, name in [*enumerate(("read", "write", "fetch")), (None, "all")]:
             part = self if code is None else self[self.kinds == code]
-            cells = (len(part), int(part.sizes.sum(dtype=np.uint64)), len(np.unique(part.pages())))
+            cells = (
+                len(part),
+                int(part.sizes.sum(dtype=np.uint64)),
+                len(np.unique(part.split().addresses >> np.uint64(12))),
+            )
             rows.append((name, *(f"{cell:,}" for cell in cells)))
         return table(("", "references", "bytes", "distinct 4 KiB pages"), rows, self._guesses(), row_names=True)
 
@@ -402,330 +390,6 @@ class RequestTrace(Savable):
         return f"RequestTrace({counted(len(self), 'request')}, {int((self.next == -1).sum()):,} without a next request)"
 
 
-def read_lackey(
-    path: TracePath,
-    *,
-    page_bits: int | None = 12,
-    modify: Literal["both", "write"] = "both",
-    fetches: bool = True,
-    malformed: Literal["error", "skip"] = "error",
-    limit: int | None = None,
-    encoding: str | None = None,
-) -> MemoryTrace:
-    r"""Read a trace written by ``valgrind --tool=lackey --trace-mem=yes``.
-
-    Compression with gzip, bzip2, xz or zstd is recognised by the content, and not by the name. Valgrind's own messages
-    (``==4711== ...``, also with ``--time-stamp=yes`` and ``-d``) and the lines of ``--trace-superblocks=yes`` are
-    skipped. A second thread decompresses the file.
-
-    Parameters
-    ----------
-    path : str, os.PathLike or file object
-        The file to read, or an object with a method ``read``, binary or text.
-    page_bits : int, optional
-        Split accesses that cross the boundary of a page of ``2**page_bits`` bytes into one for each page; None: do not
-        split.
-    modify : {"both", "write"}
-        Whether a modification (``M``) counts as a read and a write, as in Lackey, or only as a write.
-    fetches : bool
-        Whether to keep instruction fetches (``I``).
-    malformed : {"error", "skip"}
-        What to do with a line that is not part of a trace: raise an error, or skip it and count it in
-        :attr:`MemoryTrace.skipped`.
-    limit : int, optional
-        How many accesses to read at most.
-    encoding : str, optional
-        The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
-
-    Returns
-    -------
-    MemoryTrace
-
-    Raises
-    ------
-    TraceError
-        If a line is malformed (the message gives its number), or the compressed data is damaged or incomplete.
-    OSError
-        If the file cannot be read.
-    ParameterError, ParameterTypeError
-        If an argument is not valid.
-
-    Examples
-    --------
-    >>> import io
-    >>> import distlab as dl
-    >>> text = "==7== Lackey\nI  04000ffe,3\n S 1fff000758,8\n M 0421c7f0,4\n"
-    >>> trace = dl.memory.read_lackey(io.StringIO(text))
-    >>> [hex(it) for it in trace.addresses]
-    ['0x4000ffe', '0x4001000', '0x1fff000758', '0x421c7f0', '0x421c7f0']
-    >>> trace.kinds.tolist(), trace.sizes.tolist()
-    ([2, 2, 1, 0, 1], [2, 1, 8, 4, 4])
-    """
-    return _all(*_lackey(path, page_bits, modify, fetches, malformed, encoding), limit)
-
-
-def iter_lackey(
-    path: TracePath,
-    *,
-    chunk: int = _CHUNK,
-    page_bits: int | None = 12,
-    modify: Literal["both", "write"] = "both",
-    fetches: bool = True,
-    malformed: Literal["error", "skip"] = "error",
-    encoding: str | None = None,
-) -> Iterator[MemoryTrace]:
-    r"""Read a trace like :func:`read_lackey`, but in chunks, for traces that do not fit into memory.
-
-    Parameters
-    ----------
-    path, page_bits, modify, fetches, malformed, encoding
-        As for :func:`read_lackey`.
-    chunk : int
-        The number of accesses per chunk. The last chunk may have fewer.
-
-    Yields
-    ------
-    MemoryTrace
-        The next chunk. Its ``skipped`` counts from the beginning of the file.
-
-    Notes
-    -----
-    Needs memory for one chunk, plus a few MiB.
-
-    Examples
-    --------
-    >>> import io
-    >>> import distlab as dl
-    >>> text = " L 00001000,4\n" * 5
-    >>> [len(piece) for piece in dl.memory.iter_lackey(io.StringIO(text), chunk=2)]
-    [2, 2, 1]
-    """
-    size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(*_lackey(path, page_bits, modify, fetches, malformed, encoding), size)
-
-
-def read_csv(
-    path: TracePath,
-    *,
-    address: str | int | None = None,
-    kind: str | int | None = None,
-    size: str | int | None = None,
-    header: bool | None = None,
-    delimiter: str | None = None,
-    base: int | None = None,
-    page_bits: int | None = None,
-    limit: int | None = None,
-    encoding: str | None = None,
-) -> MemoryTrace:
-    r"""Read a trace from a CSV file with a row for each access. The file may be compressed.
-
-    The trace prints its :attr:`~MemoryTrace.assumptions`. A guess that is doubtful, judging by the first 200 rows and
-    30 columns, gives a warning that names the option to pass.
-
-    Parameters
-    ----------
-    path : str, os.PathLike or file object
-    address : str or int, optional
-        The column of addresses, by name or by number from 0. By default the column whose name says so (``address``,
-        ``vaddr``, ...), or the only one with integers; without a header the first, unless another looks more like
-        addresses. If that is ambiguous, or the name says that it has pages, an error names the columns.
-    kind, size : str or int, optional
-        The columns of kinds and sizes, given in the same way. Kinds may be written r, w, f, read, write, fetch, load,
-        store, l, s, i (in upper or lower case), or 0, 1, 2. By default they come from the one column with such words,
-        or with a name such as ``is_write``. Without kinds all accesses are reads, and without ``size`` they touch one
-        byte. False: ignore such a column.
-    header : bool, optional
-        Whether there is a row of column names; by default there is if the first row has text where a value should
-        be. A title above it and empty rows are skipped.
-    delimiter : str, optional
-        The character between fields. Fields may be quoted (``"``). By default a comma, a semicolon, a tab or ``|``,
-        whichever divides the first rows into equally many fields.
-    base : {10, 16}, optional
-        The base of the addresses. By default addresses that begin with ``0x`` are hexadecimal, and all are if some of
-        the first rows can only be hexadecimal (``0040f1a0``). Other numbers with a leading 0 are ambiguous, and raise
-        an error.
-    page_bits : int, optional
-        Split accesses that cross the boundary of a page of ``2**page_bits`` bytes; None: do not split.
-    limit : int, optional
-        How many accesses to read at most.
-    encoding : str, optional
-        The encoding of a file without a byte order mark, such as ``"cp1252"``. By default UTF-8.
-
-    Raises
-    ------
-    TraceError
-        If a line is malformed (the message gives its number), or the compressed data is damaged or incomplete.
-    ParameterError
-        If there is no such column, it is ambiguous, or an argument is not valid.
-
-    Examples
-    --------
-    >>> import io
-    >>> import distlab as dl
-    >>> table = io.StringIO("time;addr;op\n1;0x1000;R\n2;0x2000;W\n")
-    >>> trace = dl.memory.read_csv(table)
-    >>> trace.pages().tolist(), trace.writes.tolist()
-    ([1, 2], [False, True])
-    """
-    return _all(*_csv(path, address, kind, size, header, delimiter, base, page_bits, encoding), limit)
-
-
-def iter_csv(
-    path: TracePath,
-    *,
-    chunk: int = _CHUNK,
-    address: str | int | None = None,
-    kind: str | int | None = None,
-    size: str | int | None = None,
-    header: bool | None = None,
-    delimiter: str | None = None,
-    base: int | None = None,
-    page_bits: int | None = None,
-    encoding: str | None = None,
-) -> Iterator[MemoryTrace]:
-    """Read a trace like :func:`read_csv`, but in chunks of ``chunk`` accesses."""
-    size_limit = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(*_csv(path, address, kind, size, header, delimiter, base, page_bits, encoding), size_limit)
-
-
-def read_oracle_general(path: TracePath, *, limit: int | None = None) -> RequestTrace:
-    """Read a trace in libCacheSim's binary format ``oracleGeneral``. The file may be compressed.
-
-    Each record has 24 bytes, little-endian: the time in seconds (u32), the object (u64), its size in bytes (u32), and
-    the position of the next request for the same object (i64, counted from 1; -1 or 2^63 - 1 if there is none, both
-    read as -1).
-
-    Parameters
-    ----------
-    path : str, os.PathLike or file object
-    limit : int, optional
-        How many requests to read at most.
-
-    Raises
-    ------
-    TraceError
-        If the file is incomplete, or the next request of a record does not come later.
-
-    Examples
-    --------
-    >>> import struct, io
-    >>> import distlab as dl
-    >>> data = struct.pack("<IQIq", 10, 99, 4096, 2) + struct.pack("<IQIq", 11, 99, 4096, -1)
-    >>> trace = dl.memory.read_oracle_general(io.BytesIO(data))
-    >>> trace.objects.tolist(), trace.next.tolist()
-    ([99, 99], [2, -1])
-    """
-    count = _limit(limit)
-    columns = _core.RequestReader(TextFile(path, error=TraceError).binary()).next(count)
-    return RequestTrace(np.zeros(0, np.uint64)) if columns is None else _requests(columns)
-
-
-def iter_oracle_general(path: TracePath, *, chunk: int = _CHUNK) -> Iterator[RequestTrace]:
-    """Read a trace like :func:`read_oracle_general`, but in chunks of ``chunk`` requests."""
-    size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    reader = _core.RequestReader(TextFile(path, error=TraceError).binary())
-    return (_requests(columns) for columns in iter(lambda: reader.next(min(size, sys.maxsize)), None))
-
-
-def _requests(columns: tuple[Any, Any, Any, Any]) -> RequestTrace:
-    times, objects, sizes, following = columns
-    return RequestTrace(objects, sizes, times, following)
-
-
-def _lackey(
-    path: TracePath, page_bits: int | None, modify: str, fetches: bool, malformed: str, encoding: str | None
-) -> tuple[_core.TraceReader, dict[str, str]]:
-    modify = arguments.choice(modify, "modify", ("both", "write"))
-    malformed = arguments.choice(malformed, "malformed", ("error", "skip"))
-    text = TextFile(path, encoding, error=TraceError).utf8()
-    reader = _core.TraceReader.lackey(text, _bits(page_bits), modify, malformed, arguments.flag(fetches, "fetches"))
-    assumed = {
-        "format": "Lackey",
-        "address": "bytes, hexadecimal" + ("" if page_bits is None else f", split at pages of 2^{page_bits} bytes"),
-        "kind": "M is a read and a write" if modify == "both" else "M is a write",
-    }
-    return reader, assumed if fetches else assumed | {"ignored": "instruction fetches"}
-
-
-def _csv(
-    path: TracePath,
-    address: str | int | None,
-    kind: str | int | None,
-    size: str | int | None,
-    header: bool | None,
-    delimiter: str | None,
-    base: int | None,
-    page_bits: int | None,
-    encoding: str | None,
-) -> tuple[_core.TraceReader, dict[str, str]]:
-    declined = {name for name, column in (("kind", kind), ("size", size)) if column is False}
-    kind, size = (None if column is False else column for column in (kind, size))
-    for name, column in (("address", address), ("kind", kind), ("size", size)):
-        allowed = "the name of a column, or its number counted from 0"
-        if isinstance(column, str):
-            arguments.text(column, name, allowed)
-        elif column is not None:
-            arguments.whole(column, name, allowed, most=2**32)
-    if delimiter is not None and not isinstance(delimiter, str):
-        raise ParameterTypeError("delimiter", delimiter, "one ASCII character, or None")
-    if delimiter is not None and (len(delimiter) != 1 or not delimiter.isascii()):
-        raise ParameterError("delimiter", delimiter, "one ASCII character, or None")
-    if base is not None and arguments.whole(base, "base", "10, 16 or None") not in (10, 16):
-        raise ParameterError("base", base, "10, 16 or None")
-    if address is None and _is_lackey(path, encoding):
-        raise ParameterError("path", path, "a CSV file; this is a Lackey trace, so use read_lackey")
-    head = None if header is None else arguments.flag(header, "header")
-    base_name, delimiter_byte = "" if base is None else str(base), None if delimiter is None else ord(delimiter)
-    options: dict[str, Any] = {"address": address, "kind": kind, "size": size, "header": head}
-    options |= {"delimiter": delimiter_byte, "base": base_name, "page_bits": _bits(page_bits)}
-    if kind is None and "kind" not in declined:
-        options["kind"] = column_of_kinds(path, encoding, options)
-    assumed, doubts = inspect_csv(path, encoding, options, declined)
-    reader = _core.TraceReader.csv(TextFile(path, encoding, error=TraceError).utf8(), *options.values())
-    warn(RuntimeWarning, "guessed column", *doubts)
-    return reader, assumed
-
-
-def _is_lackey(path: Any, encoding: str | None) -> bool:
-    """Return whether the file starts like a Lackey trace, the format that :meth:`MemoryTrace.save` writes.
-
-    Read as CSV, such a trace would give its sizes as addresses. Streams that cannot seek are not inspected.
-    """
-    if not can_reread(path):
-        return False
-    begin = None if isinstance(path, str | os.PathLike) else path.tell()
-    try:
-        text = TextFile(path, encoding, error=TraceError).utf8()
-        return _core.TraceReader.lackey(text, None, "both", "error", True).next(1) is not None
-    except TraceError:
-        return False
-    finally:
-        if begin is not None:
-            path.seek(begin)
-
-
-def _bits(page_bits: int | None) -> int | None:
-    allowed = "an integer from 0 to 63, or None"
-    return None if page_bits is None else arguments.whole(page_bits, "page_bits", allowed, most=63)
-
-
-def _limit(limit: int | None) -> int:
-    count = _ALL if limit is None else arguments.whole(limit, "limit", "an integer, or None", most=_ALL)
-    return min(count, sys.maxsize)  # the readers take a usize
-
-
-def _all(reader: _core.TraceReader, assumed: dict[str, str], limit: int | None) -> MemoryTrace:
-    columns = reader.next(_limit(limit))
-    if columns is None:
-        return MemoryTrace(np.zeros(0, np.uint64), skipped=reader.skipped)._assuming(assumed)
-    return MemoryTrace(*columns, reader.skipped)._assuming(assumed)
-
-
-def _chunks(reader: _core.TraceReader, assumed: dict[str, str], chunk: int) -> Iterator[MemoryTrace]:
-    while (columns := reader.next(min(chunk, sys.maxsize))) is not None:
-        yield MemoryTrace(*columns, reader.skipped)._assuming(assumed)
-
-
 def _packing(path: Any, compression: str | None, level: int | None) -> tuple[str, int]:
     if not isinstance(path, str | os.PathLike):
         raise ParameterTypeError("path", path, "a path")
@@ -772,27 +436,3 @@ def _signed(values: ArrayLike, count: int, parameter: str) -> NDArray[np.int64]:
     if column.dtype == np.uint64 and column.size and column.max() >= 2**63:
         raise ParameterError(f"{parameter}[{int(np.argmax(column))}]", int(column.max()), allowed)
     return arguments.same_length(np.ascontiguousarray(column, np.int64), count, parameter)
-
-
-def sample_trace() -> MemoryTrace:
-    """Load a sample trace: the first 2.3 million accesses of GNU ``as`` 2.40 assembling a ten-line C program.
-
-    The program starts, is linked to its libraries, builds its tables of instructions, and reads its input. It accesses
-    481 pages of 4 KiB. The trace was recorded on x86-64 Linux with Valgrind 3.19's Lackey, and holds only addresses and
-    sizes (``distlab/samples/sample.lackey.zst``, 0.5 MB); its licence is that of distlab.
-
-    Returns
-    -------
-    MemoryTrace
-        Accesses that cross a 4 KiB page boundary are split.
-
-    Examples
-    --------
-    >>> import distlab as dl
-    >>> dl.memory.sample_trace()
-    MemoryTrace(2,309,231 references: 406,966 reads, 211,746 writes, 1,690,519 fetches)
-    """
-    import importlib.resources  # Imported here because it takes a few milliseconds.
-
-    with (importlib.resources.files("distlab.samples") / "sample.lackey.zst").open("rb") as file:
-        return read_lackey(file)

@@ -55,6 +55,14 @@ pub enum TraceError {
         /// A description of the allowed values, including what the table contains.
         allowed: String,
     },
+    /// The text has two readings, or none, unless a parameter is given.
+    #[error("{parameter}: {problem}")]
+    Doubt {
+        /// The name of the parameter that chooses.
+        parameter: &'static str,
+        /// A description of the readings, each with its value of the parameter.
+        problem: String,
+    },
     /// A parameter is invalid.
     #[error(transparent)]
     Invalid(#[from] Invalid),
@@ -70,6 +78,11 @@ impl TraceError {
             found.push_str("...");
         }
         Self::Malformed { place, found, allowed }
+    }
+
+    /// Creates a [`Doubt`](Self::Doubt) error.
+    pub fn doubt(parameter: &'static str, problem: String) -> Self {
+        Self::Doubt { parameter, problem }
     }
 
     /// Creates a [`Column`](Self::Column) error.

@@ -17,6 +17,8 @@ use super::error::{Location, TraceError};
 use super::hexadecimal::{find, slow_value, value};
 use super::reader::{Format, line_length, trimmed};
 use super::stream::{MAX_LINE_LEN, Unit};
+use super::table::without_comment;
+use super::text::is_remark;
 use super::{FETCH, Pieces, READ, References, WRITE};
 
 /// The references that a read-modify-write (`M`) line produces.
@@ -51,7 +53,7 @@ pub struct Lackey {
 }
 
 /// The internal kind code of an `M` line. The other letters use [`READ`], [`WRITE`] and [`FETCH`].
-const MODIFY: u8 = 3;
+pub(super) const MODIFY: u8 = 3;
 /// Maximum size of an access in bytes. No real processor makes a larger access.
 const MAX_SIZE: u32 = 1 << 16;
 const ALLOWED: &str = "'I', 'L', 'S' or 'M', a hexadecimal address, a comma, and a size from 1 to 65536 \
@@ -62,6 +64,11 @@ impl Lackey {
     /// `fetches` is set.
     pub fn new(pieces: Pieces, modify: Modify, malformed: Malformed, fetches: bool) -> Self {
         Self { pieces, modify, malformed, fetches, line: 0, skipped: 0 }
+    }
+
+    /// Returns the parser for a text that follows `line` earlier lines.
+    pub(super) fn after_line(self, line: u64) -> Self {
+        Self { line, ..self }
     }
 
     /// Returns the number of malformed lines that were skipped.
@@ -87,10 +94,10 @@ impl Lackey {
     #[cold]
     fn parse_slow(&mut self, line: &[u8], out: &mut References) -> Result<(), TraceError> {
         let text = trimmed(line);
-        if text.trim_ascii().is_empty() || is_superblock(text) || from_valgrind(text) {
+        if is_remark(text) || is_superblock(text) || from_valgrind(text) {
             return Ok(());
         }
-        let valid = parse_record(text).is_some_and(|(kind, address, size)| {
+        let valid = parse_record(without_comment(text)).is_some_and(|(kind, address, size)| {
             // Check for overflow first, so that an invalid line records nothing.
             address.checked_add(u64::from(size) - 1).is_some() && self.record(out, kind, address, size)
         });
@@ -193,6 +200,11 @@ fn parse_record(text: &[u8]) -> Option<(u8, u64, u32)> {
         return None;
     }
     Some((kind, slow_value(address)?, size))
+}
+
+/// Returns `true` for a line that only Lackey's format has: a record, or a Valgrind message.
+pub(super) fn is_own_line(line: &[u8]) -> bool {
+    parse_record(without_comment(trimmed(line))).is_some() || from_valgrind(line)
 }
 
 /// Returns `true` if the line marks the start of a superblock.

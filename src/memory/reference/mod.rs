@@ -1,15 +1,14 @@
 //! Memory reference traces: readers and writers for trace files, and synthetic generators.
 //!
+//! - [`text`]: reads any trace that is text, with one of the parsers [`lackey`] and [`table`];
 //! - [`lackey`]: reads and writes the output of `valgrind --tool=lackey --trace-mem=yes`;
 //! - [`oracle_general`]: reads and writes libCacheSim's binary records;
-//! - [`csv`]: reads tables with a column of addresses;
+//! - [`table`]: reads CSV and the plain text of courses, Dinero and Pin;
 //! - [`stream`]: splits input into blocks, and compresses output;
 //! - [`generate`]: synthetic reference strings, using [`zipf`] for skewed ones.
 //!
 //! A reference consists of an address, a kind and a size. A reference that spans several pages can be split
 //! at the page boundaries ([`Pieces`]), so that every page it touches is counted.
-pub mod csv;
-mod csv_head;
 pub mod error;
 pub mod generate;
 pub mod hexadecimal;
@@ -18,6 +17,8 @@ pub mod oracle_general;
 pub mod pieces;
 pub mod reader;
 pub mod stream;
+pub mod table;
+pub mod text;
 pub mod zipf;
 
 pub use error::{Location, TraceError};

@@ -29,6 +29,7 @@ fn rows(text: &str, format: Lackey) -> Vec<(u64, u8, u32)> {
 fn slow(line: &str) -> Option<Option<(u8, u64, u32)>> {
     let line = line.trim_end_matches(['\n', '\r']);
     if line.trim_ascii().is_empty()
+        || is_remark(line.as_bytes())
         || line.starts_with("==7== ")
         || line.starts_with("--01:02:03:04.567 89-- ")
     {

@@ -30,15 +30,14 @@ def test_a_trace_says_which_columns_were_read_and_ignored(tmp_path):
         ("address,mode\n0x1000,0\n0x2000,1\n", "kind='mode'", {"kind": "mode"}),
         ("address,op\n0x1000,get\n0x2000,put\n", "kind='op'", {"kind": False}),
         ("address,this,next\n0x1000,R,W\n0x2000,W,R\n", "kind='(this|next)'", {"kind": "this"}),
-        ("address,bytes\n0x1000,8192\n", "size='bytes'", {"size": "bytes"}),
-        ("1,40960\n2,81920\n", "address=", {"address": 1}),
+        ("1,40960\n2,81920\n", "kind=0", {"kind": False}),
+        ("17,40960\n23,81920\n", "address=0 .* or address=1", {"address": 1}),
     ],
 )
-def test_a_doubtful_guess_names_the_option_that_settles_it(text, advice, options):
-    for read in (dl.memory.read_csv, dl.memory.iter_csv):
-        with pytest.warns(RuntimeWarning, match=advice):
-            read(io.StringIO(text))
-        read(io.StringIO(text), **options)
+def test_a_doubt_names_the_option_that_settles_it(text, advice, options):
+    with pytest.raises(dl.ParameterError, match=advice):
+        dl.memory.read_trace(io.StringIO(text))
+    assert len(dl.memory.read_trace(io.StringIO(text), **options)) == 2
 
 
 @pytest.mark.parametrize(
@@ -59,9 +58,8 @@ def test_a_column_that_can_only_hold_kinds_is_read(text):
 @pytest.mark.parametrize("name", ["page", "vpn"])
 def test_a_column_of_pages_is_not_taken_for_addresses(name):
     text = f"time,{name}\n1,7\n2,9\n"
-    with pytest.raises(dl.ParameterError, match=f"address='{name}'"):
-        dl.memory.read_csv(io.StringIO(text))
-    assert dl.memory.read_csv(io.StringIO(text), address=name).addresses.tolist() == [7, 9]
+    for options in ({}, {"address": name}):
+        assert dl.memory.read_csv(io.StringIO(text), **options).pages().tolist() == [7, 9]
 
 
 def test_pages_and_addresses_are_told_apart():

@@ -83,6 +83,9 @@ CSV = {
     "header": OPTIONAL | FLAG,
     "delimiter": OPTIONAL,
     "base": OPTIONAL,
+    "unit": OPTIONAL,
+    "format": OPTIONAL,
+    "chunk": OPTIONAL | COUNT,
 }
 COLUMNS = {"kinds": OPTIONAL, "sizes": OPTIONAL, "times": OPTIONAL, "next": OPTIONAL, "skipped": WHOLE}
 
@@ -286,10 +289,9 @@ def trace_calls():
     yield Call(memory.RequestTrace, {"objects": [1, 2]}, {"objects": EMPTY, **COLUMNS})
     yield Call(lambda rows: memory.RequestTrace([7])[rows], {"rows": slice(1)}, {"rows": EMPTY}, "requests[]")
     for read, text, right in (
-        (memory.read_lackey, LACKEY, TEXT_TRACE),
         (memory.iter_lackey, LACKEY, TEXT_TRACE),
-        (memory.read_csv, b"1,1,1\n", CSV),
-        (memory.iter_csv, b"1,1,1\n", CSV),
+        (memory.read_trace, b"7\n", CSV),
+        (memory.iter_csv, b"7\n", TEXT_TRACE),
         (memory.read_oracle_general, oracle, TEXT_TRACE),
         (memory.iter_oracle_general, oracle, TEXT_TRACE),
     ):
@@ -297,7 +299,7 @@ def trace_calls():
 
 
 def reader(read, text, right):
-    usual = {it.name: it.default for it in inspect.signature(read).parameters.values() if it.name != "path"}
+    usual = {it.name: it.default for it in inspect.signature(read).parameters.values() if it.kind is it.KEYWORD_ONLY}
 
     def call(path=io, **rest):
         return read(io.BytesIO(text) if path is io else path, **rest)

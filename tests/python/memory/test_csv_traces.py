@@ -6,9 +6,6 @@ import pytest
 
 import distlab as dl
 
-# test_assumptions.py tests the warnings of doubtful guesses.
-pytestmark = pytest.mark.filterwarnings("ignore:guessed column.* but looks like:RuntimeWarning")
-
 
 def read(text, **options):
     source = io.BytesIO(text) if isinstance(text, bytes) else io.StringIO(text)
@@ -34,7 +31,7 @@ def read(text, **options):
         "time;address\n1;4\u202f096\n2;8\u202f192\n",
         "time;address\n1;4096.0\n2;8192.0\n",
         "0x1000,r,4\n0x2000,w,8\n",
-        "4096,1,4\n8192,0,8\n",
+        "4096,4\n8192,8\n",
         "r,0x1000,4\nw,0x2000,8\n",
         "address\n4096\n8192\n",
         "4096\n8192\n",
@@ -69,10 +66,10 @@ def test_a_column_is_hexadecimal_as_a_whole(text, values):
     [
         # The first hexadecimal value comes after the rows that are sampled.
         ("addr\n" + "4096\n" * 5000 + "1f00\n", dl.TraceError, ["line 5002", "0x", "base=16", "1f00"]),
-        ("addr\n00401000\n00402000\n", dl.TraceError, ["line 2", "base=16", "base=10", "00401000"]),
+        ("addr\n00401000\n00402000\n", dl.ParameterError, ["base=16", "base=10", "00401000"]),
         ("addr;x\n1.234;a\n", dl.TraceError, ["line 2", "thousands", "1.234"]),
         ("addr;x\n1,234;a\n", dl.TraceError, ["line 2", "thousands", "1,234"]),
-        ("0x1000 r\n0x2000 w\n", dl.TraceError, ["line 1", "delimiter", "0x1000 r"]),
+        ("0x1000:r\n0x2000:w\n", dl.TraceError, ["line 1", "delimiter", "0x1000:r"]),
         ("addr\n1e5\n", dl.TraceError, ["line 2", "1e5"]),
     ],
 )
@@ -94,7 +91,7 @@ def test_ambiguous_address_is_rejected(text, error, words):
         ),
         ("x,y\n1,2\n3,4\n", {}, "address", ["'x'", "'y'"]),
         ("pc_addr,data_addr\n1,2\n3,4\n", {}, "address", ["'pc_addr'", "'data_addr'"]),
-        ("1,0x1000\n2,0x2000\n", {}, "address", ["'1'", "'0x1000'"]),
+        ("1,0x1000\n2,0x2000\n", {}, "kind", ["kind=0", "kind=False"]),
         ("a,a\n1,2\n", {"address": "a"}, "address", ["'a', 'a'", "number"]),
         ("addr,op\n1,r\n", {"kind": "rw"}, "kind", ["'addr'", "'op'"]),
         ("1,2\n", {"address": "addr", "header": False}, "address", ["number"]),
@@ -110,11 +107,10 @@ def test_ambiguous_column_error_lists_the_candidates(text, options, parameter, w
 
 def test_explicit_options_override_detection():
     text = "time;address;Op\n1;0x1000;w\n2;0x2000;r\n"
-    assert read(text, address=0) == [1, 2] and read(text, address="ADDRESS") == [4096, 8192]
+    assert read(text, address=0, unit="bytes") == [1, 2] and read(text, address="ADDRESS") == [4096, 8192]
     assert dl.memory.read_csv(io.StringIO(text), kind="op").writes.tolist() == [True, False]
     assert read("addr\n00401000\n", base=10) == [401000] and read("addr\n00401000\n", base=16) == [0x401000]
-    assert read("1;2\n", address=1) == [2] and read("x;y\n1;2\n", address=1) == [2]
-    assert read("1,1,1\n") == read("1,1,1\n", delimiter=",") == read("1,1,1\n", header=False) == [1]
+    assert read("5;8192\n", address=1) == read("x;y\n5;8192\n", address=1) == [8192]
     assert read("time,address\n") == [] and read("x,y\n") == [] and read("") == [] and read("\n\n") == []
 
 
@@ -136,14 +132,10 @@ def test_windows_encodings_and_line_endings(encoding, end):
 
 def test_lackey_trace_is_not_read_as_csv(tmp_path):
     trace = dl.memory.MemoryTrace([0x1000, 0x2000], kinds=["write", "read"], sizes=[4, 8])
-    for name in ("mine.csv", "mine.csv.gz", "mine.csv.zst"):
-        trace.save(tmp_path / name)
-        assert dl.memory.read_lackey(tmp_path / name) == trace
-        for read in (dl.memory.read_csv, dl.memory.iter_csv):
-            with pytest.raises(dl.ParameterError, match="read_lackey"):
-                read(tmp_path / name)
-    with (tmp_path / "mine.csv").open("rb") as file, pytest.raises(dl.ParameterError, match="read_lackey"):
-        dl.memory.read_csv(file)
+    trace.save(tmp_path / "mine.csv")
+    assert dl.memory.read_csv(tmp_path / "mine.csv") == trace
+    with pytest.raises(dl.ParameterError, match="address: this option does not apply to Lackey"):
+        dl.memory.read_csv(tmp_path / "mine.csv", address=1)
     table = io.StringIO("no part of it\naddress\n4096\n")
     table.readline()
     assert dl.memory.read_csv(table).addresses.tolist() == [4096]

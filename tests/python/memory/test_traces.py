@@ -426,7 +426,7 @@ def test_tables_give_addresses_kinds_and_sizes(tmp_path: Path) -> None:
         with pytest.raises(dl.ParameterError, match="delimiter"):
             dl.memory.read_csv(path, delimiter=delimiter)
     with pytest.raises(dl.TraceError, match="line 3: expected an address"):
-        dl.memory.read_csv(io.StringIO("a\n1\n-2\n"))
+        dl.memory.read_csv(io.StringIO("n\n1\n-2\n"))
 
 
 def test_requests_of_libcachesim_are_read_and_written(tmp_path: Path) -> None:

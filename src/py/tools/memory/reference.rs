@@ -2,13 +2,14 @@
 use std::io;
 use std::path::PathBuf;
 
-use distlab_memory::reference::csv::{Base, Column, Csv, Table};
 use distlab_memory::reference::generate::Generator;
-use distlab_memory::reference::lackey::{self, Lackey, Malformed, Modify};
+use distlab_memory::reference::lackey::{self, Malformed, Modify};
 use distlab_memory::reference::oracle_general::{self, OracleGeneral, Requests};
 use distlab_memory::reference::pieces::{self, SplitError};
 use distlab_memory::reference::reader::{Format, Reader, Step};
 use distlab_memory::reference::stream::{Blocks, Packing, Sink};
+use distlab_memory::reference::table::{Base, Column, Counting};
+use distlab_memory::reference::text::{Assumptions, Options, Syntax, Text};
 use distlab_memory::reference::{Location, Pieces, References, TraceError};
 use distlab_py_convert::errors::{bad_type, class, from_invalid};
 use distlab_py_convert::interrupt::run_interruptible;
@@ -42,101 +43,80 @@ fn columns(py: Python<'_>, mut it: References) -> Columns<'_> {
 
 // --- reading ---------------------------------------------------------------------------------------------
 
-/// An incremental reader of a Lackey or CSV trace.
+/// An incremental reader of a trace in any text format.
 #[pyclass(frozen, module = "distlab._core")]
 pub struct TraceReader(Mutex<Reading>);
 
 /// A reader, and the references that it parsed beyond the last requested limit.
 struct Reading {
-    source: Source,
+    reader: Reader<Text>,
     surplus: References,
 }
 
-enum Source {
-    Lackey(Reader<Lackey>),
-    Csv(Reader<Csv>),
+/// The arguments of `read_trace`, which has validated them.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+struct Arguments<'py> {
+    format: Option<String>,
+    unit: Option<String>,
+    base: Option<u8>,
+    address: Bound<'py, PyAny>,
+    kind: Bound<'py, PyAny>,
+    size: Bound<'py, PyAny>,
+    header: Option<bool>,
+    delimiter: Option<u8>,
+    page_bits: Option<u32>,
+    modify: String,
+    malformed: String,
+    fetches: bool,
 }
 
 #[pymethods]
 impl TraceReader {
-    /// Opens a trace in Lackey's format.
-    #[staticmethod]
-    fn lackey(
-        py: Python<'_>,
-        path: &Bound<'_, PyAny>,
-        page_bits: Option<u32>,
-        modify: &str,
-        malformed: &str,
-        fetches: bool,
-    ) -> PyResult<Self> {
-        let pieces = Pieces::of(page_bits).map_err(from_invalid)?;
-        let modify = if modify == "write" { Modify::Write } else { Modify::Both };
-        let malformed = if malformed == "skip" { Malformed::Skip } else { Malformed::Refuse };
-        let format = Lackey::new(pieces, modify, malformed, fetches);
-        let source = Source::Lackey(Reader::new(format, open::<Lackey>(py, path)?));
-        Ok(Self(Mutex::new(Reading { source, surplus: References::default() })))
-    }
-
-    /// Opens a CSV trace.
-    #[staticmethod]
-    #[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
-    fn csv(
-        py: Python<'_>,
-        path: &Bound<'_, PyAny>,
-        address: &Bound<'_, PyAny>,
-        kind: &Bound<'_, PyAny>,
-        size: &Bound<'_, PyAny>,
-        header: Option<bool>,
-        delimiter: Option<u8>,
-        base: &str,
-        page_bits: Option<u32>,
-    ) -> PyResult<Self> {
-        let table = Table {
-            delimiter,
-            header,
-            address: column(address)?,
-            kind: column(kind)?,
-            size: column(size)?,
-            base: match base {
-                "10" => Base::Ten,
-                "16" => Base::Sixteen,
-                _ => Base::Told,
-            },
-            pieces: Pieces::of(page_bits).map_err(from_invalid)?,
+    #[new]
+    fn new(py: Python<'_>, file: &Bound<'_, PyAny>, given: Arguments<'_>) -> PyResult<Self> {
+        let options = Options {
+            syntax: given.format.map(|name| match name.as_str() {
+                "lackey" => Syntax::Lackey,
+                "list" => Syntax::List,
+                _ => Syntax::Table,
+            }),
+            delimiter: given.delimiter,
+            header: given.header,
+            address: column(&given.address)?,
+            kind: column(&given.kind)?,
+            size: column(&given.size)?,
+            base: given.base.map(|base| match base {
+                2 => Base::Two,
+                10 => Base::Ten,
+                _ => Base::Sixteen,
+            }),
+            counting: given.unit.map(|unit| if unit == "pages" { Counting::Pages } else { Counting::Bytes }),
+            page_bits: given.page_bits,
+            modify: if given.modify == "write" { Modify::Write } else { Modify::Both },
+            malformed: if given.malformed == "skip" { Malformed::Skip } else { Malformed::Refuse },
+            drops_fetches: !given.fetches,
         };
-        let format = Csv::new(table).map_err(from_invalid)?;
-        let source = Source::Csv(Reader::new(format, open::<Csv>(py, path)?));
-        Ok(Self(Mutex::new(Reading { source, surplus: References::default() })))
+        let reader = Reader::new(Text::new(options).map_err(from_invalid)?, open::<Text>(py, file)?);
+        Ok(Self(Mutex::new(Reading { reader, surplus: References::default() })))
     }
 
     /// Returns the next references, at most `limit` of them, or `None` at the end of the trace.
     fn next<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<Columns<'py>>> {
         let Some(mut reading) = self.0.try_lock() else { return Err(busy(py)) };
         let mut out = std::mem::take(&mut reading.surplus);
-        let ended = match &mut reading.source {
-            Source::Lackey(it) => read_rows(py, it, &mut out, limit)?,
-            Source::Csv(it) => read_rows(py, it, &mut out, limit)?,
-        };
+        let ended = read_rows(py, &mut reading.reader, &mut out, limit)?;
         if out.len() > limit {
             reading.surplus = out.split_off(limit);
         }
         Ok(if ended && out.is_empty() { None } else { Some(columns(py, out)) })
     }
 
-    /// Returns the names of a CSV file's columns and the index of its addresses, once a row has been read.
-    fn detected_columns(&self, py: Python<'_>) -> PyResult<Option<(Vec<String>, usize)>> {
+    /// Returns the number of skipped lines, the assumptions by topic, and the shift of page numbers.
+    fn report(&self, py: Python<'_>) -> PyResult<(u64, Assumptions, Option<u32>)> {
         let reading = self.0.try_lock().ok_or_else(|| busy(py))?;
-        let Source::Csv(reader) = &reading.source else { return Ok(None) };
-        Ok(reader.format().detected_columns().map(|(names, address)| (names.to_vec(), address)))
-    }
-
-    /// The number of malformed lines skipped so far.
-    #[getter]
-    fn skipped(&self, py: Python<'_>) -> PyResult<u64> {
-        match &self.0.try_lock().ok_or_else(|| busy(py))?.source {
-            Source::Lackey(it) => Ok(it.format().skipped()),
-            Source::Csv(_) => Ok(0),
-        }
+        let text = reading.reader.format();
+        Ok((text.skipped(), text.assumptions(), text.page_shift()))
     }
 }
 
@@ -175,6 +155,7 @@ fn column(given: &Bound<'_, PyAny>) -> PyResult<Option<Column>> {
     }
     Ok(Some(match given.extract::<String>() {
         Ok(name) => Column::Name(name),
+        Err(_) if matches!(given.extract::<bool>(), Ok(false)) => Column::Absent,
         Err(_) => Column::Number(given.extract()?),
     }))
 }
@@ -220,6 +201,9 @@ fn from_trace(error: TraceError) -> PyErr {
         TraceError::Truncated { place } => {
             let (line, record) = about(place);
             class::TraceError::new_err(("path", None::<String>, "a complete trace", text, line, record))
+        }
+        TraceError::Doubt { parameter, problem } => {
+            class::ParameterError::new_err((parameter, None::<String>, "a value that fits the file", problem))
         }
         TraceError::Column { parameter, value, allowed } => {
             class::ParameterError::new_err((parameter, value, allowed))

@@ -1,27 +1,20 @@
-//! Tests of the CSV reader on the layouts that common tools produce.
+//! Tests of the reader of tables on the layouts that common tools produce.
 use std::io::Cursor;
 
 use proptest::prelude::*;
 
 use super::*;
 use crate::reference::reader::Reader;
-use crate::reference::stream::Blocks;
+use crate::reference::stream::{Blocks, Unit};
+use crate::reference::text::Text;
 
-fn table(address: Column) -> Table {
-    Table {
-        delimiter: Some(b','),
-        header: None,
-        address: Some(address),
-        kind: None,
-        size: None,
-        base: Base::Told,
-        pieces: Pieces::WHOLE,
-    }
+fn table(address: Column) -> Options {
+    Options { delimiter: Some(b','), address: Some(address), ..inferred() }
 }
 
-fn read(text: &str, table: Table) -> Result<Vec<(u64, u8, u32)>, String> {
+fn read(text: &str, table: Options) -> Result<Vec<(u64, u8, u32)>, String> {
     let blocks = Blocks::inline(Box::new(Cursor::new(text.to_owned().into_bytes())), Unit::Line).unwrap();
-    let all = Reader::new(Csv::new(table).unwrap(), blocks).all().map_err(|it| it.to_string())?;
+    let all = Reader::new(Text::new(table).unwrap(), blocks).all().map_err(|it| it.to_string())?;
     let rows = all.addresses.into_iter().zip(all.kinds).zip(all.sizes);
     Ok(rows.map(|((address, kind), size)| (address, kind, size)).collect())
 }
@@ -50,39 +43,44 @@ fn quotes_may_hold_delimiters_and_quotes() {
     let mut it = table(Column::Number(2));
     it.delimiter = Some(b';');
     assert_eq!(read(text, it), Ok(vec![(32, READ, 1)]));
-    assert_eq!(read("1,\"\"\n2,\n", table(Column::Number(0))), Ok(vec![(1, READ, 1), (2, READ, 1)]));
+    let first = Options { kind: Some(Column::Absent), ..table(Column::Number(0)) };
+    assert_eq!(read("1,\"\"\n2,\n", first), Ok(vec![(1, READ, 1), (2, READ, 1)]));
 }
 
 #[test]
 fn explicit_base_is_respected() {
-    let sixteen = Table { base: Base::Sixteen, ..table(Column::Number(0)) };
+    let sixteen = Options { base: Some(Base::Sixteen), ..table(Column::Number(0)) };
     assert_eq!(read("ff\n0x10\n", sixteen), Ok(vec![(255, READ, 1), (16, READ, 1)]));
-    let ten = Table { base: Base::Ten, header: Some(false), ..table(Column::Number(0)) };
+    let ten = Options { base: Some(Base::Ten), header: Some(false), ..table(Column::Number(0)) };
     assert!(read("0x10\n", ten).unwrap_err().starts_with("line 1: expected an address"));
 }
 
 #[test]
 fn errors_include_the_line_number() {
     let one = || table(Column::Number(0));
-    let sized = || Table { size: Some(Column::Number(1)), ..one() };
+    let sized = || Options { size: Some(Column::Number(1)), kind: Some(Column::Absent), ..one() };
     let cases = [
         ("1\n2\nx\n", one(), "line 3: expected an address"),
         ("1\n18446744073709551616\n", one(), "line 2: expected an address"),
-        ("1\n-1\n", one(), "line 2: expected an address"),
+        ("1\n-2\n", one(), "line 2: expected an address"),
         ("1\n\"2\n", one(), "line 2: expected a closing quote"),
         ("1\n\"2\"3\n", one(), "line 2: expected a delimiter"),
         ("1,2\n1\n", sized(), "line 2: expected more fields"),
         ("1,4294967296\n", sized(), "line 1: expected a size"),
         ("18446744073709551615,2\n", sized(), "line 1: expected a size"),
-        ("a,b\n", table(name("c")), "address is c; allowed: the name of a column in the header: 'a', 'b'"),
+        (
+            "a,b\n1,2\n",
+            table(name("c")),
+            "address is c; allowed: the name of a column in the header: 'a', 'b'",
+        ),
     ];
     for (text, table, expected) in cases {
         let error = read(text, table).unwrap_err();
         assert!(error.starts_with(expected), "{text:?}: {error}");
     }
-    let vast = Table { pieces: Pieces::of(Some(0)).unwrap(), ..sized() };
+    let vast = Options { page_bits: Some(0), ..sized() };
     assert!(read("0,4294967295\n", vast).unwrap_err().contains("at most 1048576 pages"));
-    assert!(Csv::new(Table { delimiter: Some(b'"'), ..one() }).is_err());
+    assert!(Text::new(Options { delimiter: Some(b'"'), ..one() }).is_err());
 }
 
 /// Generates a random table in the style of various tools, together with its addresses.
@@ -117,8 +115,8 @@ fn saved() -> impl Strategy<Value = (String, Vec<u64>)> {
     })
 }
 
-fn inferred() -> Table {
-    Table { delimiter: None, address: None, ..table(Column::Number(0)) }
+fn inferred() -> Options {
+    Options { counting: Some(Counting::Bytes), ..Options::default() }
 }
 
 proptest! {
@@ -136,11 +134,11 @@ proptest! {
         delimiter in prop::option::of(prop::sample::select(vec![b',', b';', b' '])),
         header in any::<Option<bool>>(),
         column in prop::option::of(prop_oneof![(0usize..4).prop_map(Column::Number), Just(name("addr"))]),
-        base in prop::sample::select(vec![Base::Told, Base::Ten, Base::Sixteen]),
+        base in prop::option::of(prop::sample::select(vec![Base::Two, Base::Ten, Base::Sixteen])),
     ) {
-        let table = Table { delimiter, header, address: column.clone(), kind: column, base, ..inferred() };
+        let table = Options { delimiter, header, address: column.clone(), kind: column, base, ..Options::default() };
         if let Err(error) = read(&text, table) {
-            prop_assert!(error.contains("expected") || error.contains("allowed"), "{}", error);
+            prop_assert!(["expected", "allowed", "="].iter().any(|word| error.contains(word)), "{}", error);
         }
     }
 }
