@@ -76,6 +76,9 @@ def test_rows_that_all_start_with_a_hash_are_no_comments():
         ("face\n1000\n", [0xFACE, 0x1000]),
         ("ffc R\n810 W\n", [0xFFC, 0x810]),
         ("W,add\nR,81c\n", [0xADD, 0x81C]),
+        ("0 0\n1 8\n2 c\n", [0, 8, 12]),
+        ("r 1a2b 4\nw 2b3c a\n", [0x1A2B, 0x2B3C]),
+        ("time,address\nns,-\n17,4096\n", [4096]),
         ("1 fc\n0 81c\n", [0xFC, 0x81C]),
         ("Address trace\n0 40a1c0\n1 51c2a8\n", [0x40A1C0, 0x51C2A8]),
         ("addr\n0x10\naddr\n0x20\n", [0x10, 0x20]),
@@ -93,6 +96,7 @@ def test_no_row_of_data_is_a_header(text, addresses):
         ("0x1000\nEND\n0x2000\n", 2),
         ("0x1000\n#N/A\n0x2000\n", 2),
         ("4096\n8192\n4096,W\n", 3),
+        ("0 a1c0\n7 a1c4\n1 b200\n", 2),
         ("R 0x1000\nQ 0x2000\nW 0x3000\n", 2),
     ],
 )
@@ -140,10 +144,12 @@ def lines(values, form="{}"):
         (lines(generators.zipf(2000, pages=50_000, permute=True)), "unit", ("pages", "bytes")),
         (lines([*[1, 2, 3] * 400, 70_000]), "unit", ("pages", "bytes")),
         (lines([0x41F, 0x41F, 0x13F5E, 0x5E7] * 50, "{:x}"), "unit", ("pages", "bytes")),
+        ("L 10\nS 20\nL 22\n", "unit", ("pages", "bytes")),
         ("R 10000\nW 20000\nR 30000\n", "base", (16, 10)),
         ("00401000 R\n00402000 W\n", "base", (16, 10)),
         ("0 40960\n1 81920\n", "base", (16, 10)),
         ("0111100010100000\n1100100010101100\n", "base", (2, 10)),
+        ("1024\n16\n0xb80437cc\n0xb80437c8\n", "base", (16,)),
         ("ffc\n8100\n1400\n", "header", (False,)),
         ("0 7\n1 3\n0 2\n", "kind", (0, False)),
     ],
@@ -162,6 +168,7 @@ def test_ordinary_decimal_addresses_are_not_doubted():
     for addresses in (
         generators.uniform(1000, pages=65_536),
         generators.matrix(64, 64),
+        MemoryTrace([16916, 16916, 62493, 30198]).addresses,
         dl.memory.sample_trace().addresses[:3000],
     ):
         assert read(lines(addresses)).addresses.tolist() == addresses.tolist()

@@ -198,8 +198,13 @@ impl Search<'_> {
         self.head.column(column).next().is_some() && self.head.column(column).all(test)
     }
 
+    /// Returns `true` for a column of the labels 0 to 2. Where labels are usual, an unknown one must cause an
+    /// error, and not turn all accesses into reads.
     fn has_labels(&self, column: usize) -> bool {
-        self.is_all(column, |text| matches!(text, [b'0'..=b'2']))
+        let is_label = |text: &[u8]| matches!(text, [b'0'..=b'2']);
+        let is_usual = column == 0 || self.head.width == 2;
+        let is_short = || self.head.column(column).all(|text| text.len() == 1);
+        self.is_all(column, is_label) || is_usual && is_short() && self.head.is_mostly(column, is_label)
     }
 
     fn has_hexadecimals(&self, column: usize) -> bool {
@@ -356,10 +361,12 @@ impl Search<'_> {
         let has_hexadecimals = numeric.iter().any(|column| self.has_hexadecimals(*column));
         let has_wide = numeric.iter().any(|column| self.is_wide(*column));
         let most = numeric.iter().map(|column| self.head.column(*column).count()).max().unwrap_or(0);
+        let longest = |column: usize| self.head.column(column).map(<[u8]>::len).max().unwrap_or(0);
+        let has_long = numeric.iter().any(|column| self.has_hexadecimals(*column) && longest(*column) > 3);
         let is_plausible = |column: &usize| {
             let parse = |text| values::address(text, Base::Ten, self.head.delimiter);
             let numbers: Vec<u64> = self.head.column(*column).filter_map(parse).collect();
-            if 10 * self.head.column(*column).count() < 9 * most {
+            if 10 * self.head.column(*column).count() < 9 * most || has_long && longest(*column) <= 2 {
                 return false;
             }
             if has_hexadecimals {

@@ -244,7 +244,10 @@ impl<'a> Sample<'a> {
             let fits = matches!(self.delimiter, Delimiter::Byte(_)) || row.len() == self.width;
             fits && (!is_title || self.width == 1 || row.iter().skip(1).any(|name| role(name).is_some()))
         };
-        match start[..leading].iter().rfind(is_header) {
+        // A row of units may follow the names.
+        let mut candidates = start[..leading].iter().filter(is_header);
+        let known = candidates.clone().rfind(|row| row.iter().any(|name| role(name).is_some()));
+        match known.or_else(|| candidates.next_back()) {
             None if needs_header => Ok((start.get(leading).cloned(), self.rows.len().min(leading + 1))),
             names => Ok((names.cloned(), leading)),
         }

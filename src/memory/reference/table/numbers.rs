@@ -61,7 +61,13 @@ impl Numbers {
             // A word such as "bad" among decimal numbers is a malformed row.
             None if texts.iter().any(|text| values::looks_hexadecimal(text)) => Base::Sixteen,
             None if texts.first().is_some_and(has_letters) => Base::Sixteen,
-            None if has_prefixes => Base::ByPrefix,
+            None if columns.tool.is_some() && texts.iter().any(has_letters) => Base::Sixteen,
+            None if has_prefixes => {
+                if head.header.is_none() {
+                    refuse_leading_parameters(&texts)?;
+                }
+                Base::ByPrefix
+            }
             None => {
                 let decimal = parsed(Base::Ten);
                 let counting = stated.or_else(|| decimal.decimal_counting(bits));
@@ -71,13 +77,18 @@ impl Numbers {
         };
         let values = parsed(base);
         let is_hexadecimal = matches!(base, Base::Sixteen | Base::Two) || has_prefixes;
+        // Loads and stores are instructions, which name addresses.
+        let is_load = |text: &[u8]| text.eq_ignore_ascii_case(b"l") || text.eq_ignore_ascii_case(b"load");
+        let has_loads = columns.kind.is_some_and(|kind| head.column(kind).any(is_load));
         let counting = match stated {
             Some(counting) => Some(counting),
             None if values.all.is_empty() || is_hexadecimal && columns.tool.is_some() => {
                 Some(Counting::Bytes)
             }
             None if is_hexadecimal => values.hexadecimal_counting(),
-            None => values.decimal_counting(bits),
+            None => {
+                values.decimal_counting(bits).filter(|counting| *counting == Counting::Bytes || !has_loads)
+            }
         };
         let counting = counting.ok_or_else(|| values.doubt(&texts, bits))?;
         let page_shift = (counting == Counting::Pages).then_some(bits);
@@ -102,6 +113,23 @@ impl Numbers {
             quoted(text)
         );
         TraceError::doubt("unit", problem)
+    }
+}
+
+/// Refuses plain numbers above addresses that all start with `0x`. Some courses put the size of a cache there.
+fn refuse_leading_parameters(texts: &[&[u8]]) -> Result<(), TraceError> {
+    let (plain, rest) = texts.split_at(texts.iter().take_while(|text| !has_prefix(text)).count());
+    // C's `%#x` prints zero without the prefix.
+    match plain.iter().find(|text| **text != b"0") {
+        Some(text) if rest.iter().all(|text| has_prefix(text)) => {
+            let problem = format!(
+                "{} lacks the 0x of the later rows, so it can be an address (base=16) or a parameter, such as a \
+                 size (remove its line)",
+                quoted(text)
+            );
+            Err(TraceError::doubt("base", problem))
+        }
+        _ => Ok(()),
     }
 }
 
