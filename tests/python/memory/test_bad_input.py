@@ -290,7 +290,7 @@ def trace_calls():
     yield Call(lambda rows: memory.RequestTrace([7])[rows], {"rows": slice(1)}, {"rows": EMPTY}, "requests[]")
     for read, text, right in (
         (memory.iter_lackey, LACKEY, TEXT_TRACE),
-        (memory.read_trace, b"7\n", CSV),
+        (memory.read_trace, b"", CSV),  # no row fits every choice of columns
         (memory.iter_csv, b"7\n", TEXT_TRACE),
         (memory.read_oracle_general, oracle, TEXT_TRACE),
         (memory.iter_oracle_general, oracle, TEXT_TRACE),

@@ -82,6 +82,7 @@ impl Numbers {
         let has_loads = columns.kind.is_some_and(|kind| head.column(kind).any(is_load));
         let counting = match stated {
             Some(counting) => Some(counting),
+            None if bits == 0 => Some(Counting::Bytes), // both readings are the same
             None if values.all.is_empty() || is_hexadecimal && columns.tool.is_some() => {
                 Some(Counting::Bytes)
             }
