@@ -221,9 +221,9 @@ def _starts_with_record(path: Any, file: TextFile) -> bool:
 
 
 def _accesses(reader: _core.TraceReader, count: int) -> MemoryTrace:
-    columns = reader.next(count) or (_NO_ADDRESSES, None, None)
+    addresses, kinds, sizes = reader.next(count) or (_NO_ADDRESSES, None, None)
     skipped, assumed, page_bits = reader.report()
-    return MemoryTrace(*columns, skipped)._read_as(dict(assumed), page_bits)
+    return MemoryTrace(addresses, kinds, sizes, skipped)._read_as(dict(assumed), page_bits)
 
 
 def _requests(reader: _core.RequestReader, count: int) -> RequestTrace:

@@ -77,8 +77,8 @@ TEXT_TRACE = {
 }
 CSV = {
     **TEXT_TRACE,
-    "address": OPTIONAL | WHOLE,
-    "kind": OPTIONAL | WHOLE,
+    "address": WHOLE,
+    "kind": WHOLE,
     "size": OPTIONAL | WHOLE,
     "header": OPTIONAL | FLAG,
     "delimiter": OPTIONAL,
@@ -290,21 +290,21 @@ def trace_calls():
     yield Call(lambda rows: memory.RequestTrace([7])[rows], {"rows": slice(1)}, {"rows": EMPTY}, "requests[]")
     for read, text, right in (
         (memory.iter_lackey, LACKEY, TEXT_TRACE),
-        (memory.read_trace, b"", CSV),  # no row fits every choice of columns
         (memory.iter_csv, b"7\n", TEXT_TRACE),
         (memory.read_oracle_general, oracle, TEXT_TRACE),
         (memory.iter_oracle_general, oracle, TEXT_TRACE),
     ):
         yield reader(read, text, right)
+    yield reader(memory.read_trace, b"1,1,1\n", CSV, address=0, kind=1)  # without either, the table is ambiguous
 
 
-def reader(read, text, right):
+def reader(read, text, right, **given):
     usual = {it.name: it.default for it in inspect.signature(read).parameters.values() if it.kind is it.KEYWORD_ONLY}
 
     def call(path=io, **rest):
         return read(io.BytesIO(text) if path is io else path, **rest)
 
-    return Call(call, {"path": io} | usual, right, read.__name__)
+    return Call(call, {"path": io} | usual | given, right, read.__name__)
 
 
 def paging_calls(curve):
