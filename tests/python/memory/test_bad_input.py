@@ -84,6 +84,7 @@ CSV = {
     "delimiter": OPTIONAL,
     "base": OPTIONAL,
     "unit": OPTIONAL,
+    "encoding": OPTIONAL,
     "format": OPTIONAL,
     "chunk": OPTIONAL | COUNT,
 }

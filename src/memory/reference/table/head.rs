@@ -283,13 +283,13 @@ impl<'a> Sample<'a> {
         let mut below = self.rows[at + 1..].iter().filter_map(|row| row.get(column));
         let is_decimal = self.options.base.is_some_and(|base| base != Base::Sixteen);
         let has_prefixes = below.clone().next().is_some() && below.clone().all(|text| has_prefix(text));
-        if is_decimal || has_prefixes || !self.kinds.is_empty() {
+        if is_decimal || has_prefixes && self.options.base.is_none() || !self.kinds.is_empty() {
             return Ok(false);
         }
-        let is_hexadecimal =
-            self.options.base.is_some() || below.clone().any(|text| values::is_hexadecimal(text));
+        let is_hexadecimal = below.clone().any(|text| values::is_hexadecimal(text));
         let is_alone = at + 1 == self.rows.len();
         if is_alone
+            || self.options.base.is_some()
             || word.len() > 3
             || is_hexadecimal && (word.len() == 3 || below.any(|text| text.len() <= 3))
         {

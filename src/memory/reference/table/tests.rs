@@ -41,7 +41,7 @@ fn columns_are_found_by_name_and_by_number() {
 fn quotes_may_hold_delimiters_and_quotes() {
     let text = "\"a,\"\"b\"\"\";x;\"0x20\"\n";
     let mut it = table(Column::Number(2));
-    it.delimiter = Some(b';');
+    (it.delimiter, it.kind) = (Some(b';'), Some(Column::Absent));
     assert_eq!(read(text, it), Ok(vec![(32, READ, 1)]));
     let first = Options { kind: Some(Column::Absent), ..table(Column::Number(0)) };
     assert_eq!(read("1,\"\"\n2,\n", first), Ok(vec![(1, READ, 1), (2, READ, 1)]));
