@@ -52,8 +52,8 @@ class Split:
         The input file; None if the input is sent with the task.
     offset, size : int
         The position of the split in the file, and its size in bytes.
-    is_text : bool
-        Whether the values are bytes that must be decoded as text.
+    read : function
+        Prepares a record's value for ``map``: it decodes text, or copies any other value.
     trailing : int
         The number of records at the end of this split that are trailing blank lines of the file.
     """
@@ -63,13 +63,8 @@ class Split:
     path: str | None = None
     offset: int = 0
     size: int = 0
-    is_text: bool = False
+    read: Callable[[Any], Any] = fresh
     trailing: int = 0
-
-    @property
-    def read(self) -> Callable[[Any], Any]:
-        """The function that prepares a record's value for ``map``."""
-        return bytes.decode if self.is_text else fresh
 
 
 def _short_names(files: Sequence[File]) -> list[str]:
@@ -91,7 +86,13 @@ def check_input_size(contents: Iterable[Content], parameter: str) -> None:
         )
 
 
-def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str | None = None) -> list[Split]:
+def splits_of(
+    files: Iterable[File],
+    form: str,
+    chunk_size: int,
+    encoding: str | None = None,
+    read_text: Callable[..., Text] = text_of,
+) -> list[Split]:
     """Split files into map tasks: one per chunk for the format ``"lines"``, and one per file otherwise.
 
     A file that must be decompressed or converted is read by one task, since a chunk of it cannot be decoded alone.
@@ -101,7 +102,7 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str |
     if form == "lines" and sum(-(-len(it.data) // chunk_size) for it in files) > MAX_TASKS:
         raise ParameterError("chunk_size", chunk_size, f"a size that gives at most {MAX_TASKS:,} map tasks")
     for file, name in zip(files, _short_names(files), strict=True):
-        text = text_of(file.path, file.data, encoding, max(room, 0), is_output=form == "pairs")
+        text = read_text(file.path, file.data, encoding, max(room, 0), is_output=form == "pairs")
         room -= len(text.data)
         if form == "lines" and text.is_splittable:
             splits += _lines(file.path, text, chunk_size, len(splits))
@@ -111,7 +112,7 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str |
         elif form == "file":
             where = f"map task {len(splits)} ({file.path})"
             value = PADDING.sub(b"", text.data.removeprefix(BOM_UTF8))
-            splits.append(Split(where, [(name, value)], file.path, 0, len(file.data), True))
+            splits.append(Split(where, [(name, value)], file.path, 0, len(file.data), text.decode))
         else:
             splits.append(_stored_pairs(file, text, len(splits)))
     return splits
@@ -139,7 +140,7 @@ def _lines(path: str, text: Text, chunk_size: int, before: int) -> list[Split]:
         where = f"map task {before + number} ({path}, chunk {number})"
         last = max(stop, first - 1) if records else stop  # its last line may end in another chunk
         trailing = len(records) - bisect_left(records, text_end, key=lambda it: it[0])
-        found.append(Split(where, records, path, start, last - start, True, trailing))
+        found.append(Split(where, records, path, start, last - start, text.decode, trailing))
     return found
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from codecs import BOM_UTF8
+from collections.abc import Callable
 from io import BytesIO
 from typing import NamedTuple
 
@@ -27,10 +28,13 @@ class Text(NamedTuple):
         The lines in UTF-8. There may be a byte-order mark and padding.
     is_splittable : bool
         Whether these are the bytes of the file itself, so that each chunk can be read separately.
+    decode : function
+        Turns one or more of the lines into text.
     """
 
     data: bytes
     is_splittable: bool
+    decode: Callable[[bytes], str] = bytes.decode
 
 
 def text_of(path: str, stored: bytes, encoding: str | None, limit: int, *, is_output: bool) -> Text:

@@ -10,6 +10,7 @@ from itertools import zip_longest
 from typing import Any, Unpack
 
 from ... import units
+from ..._compat.migrations.jobs import guessed_text_of
 from ..._core import Content
 from ..._support import _deferred
 from ..._support._rules import Rules, needs, not_with, refused
@@ -28,6 +29,7 @@ from ...mapreduce.job import checked_executor, partitions
 from ...mapreduce.keys import with_plain_containers
 from ...mapreduce.plan import Plan
 from ...mapreduce.registry import keep_functions
+from ...mapreduce.text import Text, text_of
 from ...units import Bandwidth, Duration
 from ..gfs.client import checked_path
 from ..gfs.cluster import ADMINISTRATION, MAX_SERVERS, NO_RACK, Gfs, GfsOptions
@@ -54,6 +56,7 @@ class Submitted:
     form: str | None = None
     plan: Plan | None = None  # in a loaded cluster, None until the results are needed
     planned_input: Any = None  # identifies the contents of the input for which the plan was computed
+    read_text: Callable[..., Text] = text_of
 
     @property
     def job(self) -> Job:
@@ -252,7 +255,8 @@ class MapReduce(Gfs):
 
     def _from_saved(self, saved: Mapping[str, Any]) -> Submitted:
         """Return a submission from its saved form, without results."""
-        return Submitted(saved["job"], saved.get("seed", self.seed), saved["data"], saved["form"])
+        read_text = guessed_text_of if saved.get("guesses_encoding") else text_of
+        return Submitted(saved["job"], saved.get("seed", self.seed), saved["data"], saved["form"], read_text=read_text)
 
     def _keep_code(self) -> None:
         keep_functions(name for saved in self._saved_jobs.values() for name in saved["job"]["functions"])
@@ -609,7 +613,7 @@ class MapReduce(Gfs):
         else:
             check_input_size(contents.values(), "input")
             files = [File(path, bytes(it)) for path, it in contents.items()]
-            splits = splits_of(files, form, self._config["chunk_size"], job.encoding)
+            splits = splits_of(files, form, self._config["chunk_size"], job.encoding, submitted.read_text)
         return Plan(job, splits, executor, submitted.seed)
 
     def _output_pairs(self, number: int) -> list[list[Any]]:

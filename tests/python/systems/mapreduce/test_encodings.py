@@ -13,7 +13,9 @@ import zlib
 import pytest
 
 import distlab as dl
+from distlab._compat.migrations import upgrade
 from distlab.mapreduce import inputs
+from distlab.mapreduce.inputs import File, splits_of
 from support.tiers import scaled
 
 TEXT = "the dog\r\nthe lion\r\n"
@@ -178,3 +180,13 @@ def test_damaged_files_are_read_alike_in_any_chunks_or_are_refused():
             split = job.local({"a": data}, chunk_size=rng.randrange(1, 9))
             assert (split.output, split.counters) == (whole.output, whole.counters), seed
     assert outcomes == {"a", "read"}
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16-le", "utf-16-be"])
+def test_a_job_that_an_earlier_version_has_saved_still_reads_its_input(encoding):
+    saved = upgrade("cluster", "0.8.0", {"system": "map_reduce", "world": None, "_saved_jobs": {0: {"job": {}}}})
+    submitted = dl.MapReduce()._from_saved(saved["_saved_jobs"][0] | {"data": ["/in"], "form": None})
+    data = "café €\nthé\n".encode(encoding)
+    splits = splits_of([File("/in", data)], "lines", 7, None, submitted.read_text)
+    assert [split.read(line) for split in splits for _, line in split.records] == ["café €", "thé"]
+    assert [split.offset for split in splits] == ([0, 7] if encoding == "cp1252" else [0])
