@@ -71,7 +71,9 @@ def _cells(text: str, found: Header) -> list[list[str]]:
     """Return the cells of each column. Files may have been joined, each with its headings."""
     names, width = list(map(heading, found.names)), len(found.names)
     least = max(index for index, name in enumerate(names) if name) + 1
-    parser = LogParser.csv(found.delimiter, list(range(width)), (least, width), False, names.index("invoked"), False)
+    parser = LogParser.csv(
+        found.delimiter, list(range(width)), (least, width), False, names.index("invoked"), False, []
+    )
     cells: list[list[str]] = [[] for _ in names]
     body, line = text[found.end :] + "\n", found.line + 1
     for block in body, "":  # the empty block ends a quote that is still open

@@ -94,7 +94,7 @@ def read(initial: Any, refs: Any, source: Any, policies: Sequence[str | CustomPo
         initial = digits if _has_one_digit_pages(source) else [int(digits)]
         if initial == digits and not (isinstance(refs, str) and refs.strip().isdigit()):
             raise _two_readings("initial", digits)
-    if isinstance(initial, Sized) and getattr(initial, "ndim", 1):
+    if isinstance(initial, Sized) and getattr(initial, "ndim", 1) > 0:
         fits(_INITIAL_PAGE_BYTES * len(initial), "initial", f"{len(initial):,} pages", threads=1)
     columns = read_frames(initial) if isinstance(initial, str) else _listed(initial)
     if not columns["page"]:
