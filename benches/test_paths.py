@@ -36,7 +36,7 @@ class Batcher(dl.Node):
 def failover(requests):
     raft = dl.Raft(5, **OPTIONS)
     load = raft.workload(64, start="1s", limit=requests)
-    return raft.at("1.05s").crash("leader", duration="0.5s").run(until="10s"), load
+    return raft.at("1.05s").crash("leader", duration="0.5s").run(until="20s"), load
 
 
 def outage(requests):

@@ -85,6 +85,10 @@ pub struct Inner {
 /// checked between slices.
 const SLICE_NS: u128 = 10_000_000;
 
+/// The events of the first slice of built-in nodes. A busy machine gets no shorter ones, since each begins with a look
+/// at all nodes.
+const NATIVE_SLICE: u64 = 256;
+
 /// The result of running one slice of events: `true` if there is more to do.
 pub type Slice = Result<bool, Error>;
 
@@ -295,7 +299,8 @@ impl Engine {
         mut between: impl FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
         // An event of a Python node can allocate megabytes.
-        let mut max_events = if inner.calls_out { MIN_SLICE } else { 256 };
+        let mut max_events = if inner.calls_out { MIN_SLICE } else { NATIVE_SLICE };
+        let fewest = if inner.calls_out { 1 } else { NATIVE_SLICE };
         let (mut is_first, mut elapsed) = (true, 0);
         loop {
             max_events = max_events.min(inner.check_memory(py, elapsed)?);
@@ -319,7 +324,8 @@ impl Engine {
                 let scaled = u128::from(max_events) * SLICE_NS / u128::from(elapsed.max(1));
                 max_events = u64::try_from(scaled)
                     .unwrap_or(u64::MAX)
-                    .clamp(max_events / 4 + 1, max_events.saturating_mul(4));
+                    .clamp(max_events / 4 + 1, max_events.saturating_mul(4))
+                    .max(fewest);
             }
         }
     }
