@@ -29,6 +29,8 @@ struct Run<'a, P: Protocol> {
     proceed: &'a mut dyn FnMut(&World<P>) -> bool,
     /// The position of the latest entry of the event queue that was executed.
     latest: Moment,
+    /// Whether the caller takes a single step, which an arrival in an inbox also is.
+    is_single: bool,
 }
 
 impl<P: Protocol> World<P> {
@@ -45,11 +47,7 @@ impl<P: Protocol> World<P> {
         while !self.only_background_remains()
             && let Some(first) = self.core.queue.first()
         {
-            // Longer runs do not count an arrival in an inbox, since a calm stretch does not stop for it.
-            let arrivals = self.core.metrics.arrivals();
-            if self.execute_first(first)?
-                || (first.alarm().is_some() && self.core.metrics.arrivals() > arrivals)
-            {
+            if self.execute_single(first)? {
                 return Ok(true);
             }
         }
@@ -96,7 +94,14 @@ impl<P: Protocol> World<P> {
             self.core.inboxes.cover(self.nodes.len());
         }
         let latest = (self.core.now, 0);
-        let mut run = Run { deadline, left: max_events, events, proceed: &mut proceed, latest };
+        let mut run = Run {
+            deadline,
+            left: max_events,
+            events,
+            proceed: &mut proceed,
+            latest,
+            is_single: max_events == 1,
+        };
         let is_long = max_events > self.nodes.len() as u64; // enough to pay for a look at each node
         let is_calm = is_long && self.begin_calm();
         if is_calm {
@@ -153,8 +158,11 @@ impl<P: Protocol> World<P> {
                 continue;
             }
             run.latest = first.moment();
-            let is_step =
-                if CALM { self.execute_first_as::<true>(first)? } else { self.execute_first(first)? };
+            let is_step = match CALM {
+                true => self.execute_first_as::<true>(first)?,
+                false if run.is_single => self.execute_single(first)?,
+                false => self.execute_first(first)?,
+            };
             if is_step {
                 *run.events += 1;
                 run.left -= 1;
@@ -164,6 +172,13 @@ impl<P: Protocol> World<P> {
             }
         }
         Ok(false)
+    }
+
+    /// Like [`execute_first`](Self::execute_first), but an arrival in an inbox counts as a step too. Longer runs cannot
+    /// count it, since a calm stretch does not stop for it.
+    fn execute_single(&mut self, first: First) -> Result<bool, Error> {
+        let arrivals = self.core.metrics.arrivals();
+        Ok(self.execute_first(first)? || (first.alarm().is_some() && self.core.metrics.arrivals() > arrivals))
     }
 
     #[inline(never)]

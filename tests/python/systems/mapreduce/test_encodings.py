@@ -13,7 +13,7 @@ import zlib
 import pytest
 
 import distlab as dl
-from distlab._compat.migrations import upgrade
+from distlab._compat.migrations.jobs import _keep_the_encodings_of_jobs
 from distlab.mapreduce import inputs
 from distlab.mapreduce.inputs import File, splits_of
 from support.tiers import scaled
@@ -184,8 +184,9 @@ def test_damaged_files_are_read_alike_in_any_chunks_or_are_refused():
 
 @pytest.mark.parametrize("encoding", ["cp1252", "utf-16-le", "utf-16-be"])
 def test_a_job_that_an_earlier_version_has_saved_still_reads_its_input(encoding):
-    saved = upgrade("cluster", "0.8.0", {"system": "map_reduce", "world": None, "_saved_jobs": {0: {"job": {}}}})
-    submitted = dl.MapReduce()._from_saved(saved["_saved_jobs"][0] | {"data": ["/in"], "form": None})
+    notes = {"_saved_jobs": {0: {"job": {}, "data": ["/in"], "form": None}}}
+    _keep_the_encodings_of_jobs(notes)
+    submitted = dl.MapReduce()._from_saved(notes["_saved_jobs"][0])
     data = "café €\nthé\n".encode(encoding)
     splits = splits_of([File("/in", data)], "lines", 7, None, submitted.read_text)
     assert [split.read(line) for split in splits for _, line in split.records] == ["café €", "thé"]
