@@ -378,8 +378,9 @@ def _shared_excess(load: _Load, settled: _Load) -> float:
         return 1.0
     if load.count < settled.count:
         return before.throughput / after.throughput
-    # More clients take at least as long to settle, but may then still serve as much as fewer do.
-    return min(before.throughput, load.brief.throughput) / after.throughput
+    # More clients take at least as long to settle, but may then keep the busiest resource busy all the time.
+    busiest = max((resource.utilization for resource in after.resources), default=0.0)
+    return max(min(before.throughput, load.brief.throughput) * busiest / after.throughput, 1.0)
 
 
 def _slowed(point: Point, excess: float) -> Point:
