@@ -157,15 +157,21 @@ impl Engine {
         py: Python<'_>,
         copy: impl FnOnce(&Inner) -> PyResult<World<Actor>>,
     ) -> PyResult<Self> {
-        let mut inner = self.open()?;
-        inner.memory.require_copy(py, &inner.world)?;
+        // Reading the resident bytes lets other threads run, which may fork this world too, so it holds no lock.
         let resident = room::resident_bytes(py)?;
+        let inner = self.open()?;
+        inner.memory.require_copy(py, &inner.world)?;
         let owner = Owner::of_fork(self.owner.bind(py))?;
-        let _scope = owner.get().enter();
+        let scope = owner.get().enter();
         let engine = Self::new(copy(&inner)?, inner.env.copy(py)?, inner.calls_out, owner);
-        let Inner { memory, world, .. } = &mut *inner;
-        memory.record_copy(world, room::resident_bytes(py)?.saturating_sub(resident));
         engine.inner.lock().memory.inherit(&inner.memory);
+        drop(scope);
+        drop(inner);
+        let bytes = room::resident_bytes(py)?.saturating_sub(resident);
+        for mut inner in [self, &engine].into_iter().filter_map(|own| own.inner.try_lock()) {
+            let Inner { memory, world, .. } = &mut *inner;
+            memory.record_copy(world, bytes);
+        }
         Ok(engine)
     }
 
