@@ -398,7 +398,7 @@ class Observed(ClusterInterface):
 
         A system overrides this if an operation's entry depends on other operations.
         """
-        return self._world.history(load=load)
+        return self._raw_history() if load is None else self._world.history(load=load)
 
     def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
         """Return the operations from number ``start`` on, as columns. A live cluster dates those of earlier runs."""

@@ -133,7 +133,7 @@ class LiveCluster(Refusals):
         return self._earlier_runs.dated(super()._raw_history(start), start)
 
     def _records(self, load: int | None = None) -> Mapping[str, Any]:
-        return self._raw_history()  # the earlier operations are dated by their rows
+        return super()._records()  # all of them, since the earlier operations are dated by their rows
 
     def _with_run(self, history: History, load: int | None = None) -> History:
         if not self._earlier_runs.is_complete:
