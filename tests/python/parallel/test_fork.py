@@ -95,9 +95,11 @@ def test_a_child_does_not_wait_for_threads_of_its_parent(tmp_path):
         in_child(count)  # the other thread holds the lock of the random generator
         done.set()
 
-        with open("trace.txt", "w") as file:
+        import gzip
+
+        with gzip.open("trace.gz", "wt") as file:  # only decompression has a thread
             file.write(" L 00001000,4\\n" * 1_000_000)
-        chunks = dl.memory.iter_lackey("trace.txt", chunk=100_000)
+        chunks = dl.memory.iter_lackey("trace.gz", chunk=100_000)
         next(chunks)
 
         def go_on():
