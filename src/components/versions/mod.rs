@@ -86,7 +86,7 @@ pub struct Version {
     summary: Ghost<OnceLock<Summary>>,
 }
 
-/// What the simulator needs of a version in each message that carries it. Every read of a key sends all its siblings
+/// Cached facts about a version, for each message that carries it. Every read of a key sends all its siblings
 /// three times, and the causal history of each can name every client.
 #[derive(Clone, Copy)]
 struct Summary {

@@ -1,4 +1,4 @@
-"""What a policy uses outside of its own attributes: global random generators, closures and globals.
+"""Handles a policy's use of global random generators, closures and globals.
 
 Each balancer copies the attributes, but nothing else. So the generators are seeded for each call, and other state
 belongs to the first balancer that changes it: a fork or a second pool would go on where that one has stopped.
