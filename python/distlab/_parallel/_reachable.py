@@ -17,7 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
-from itertools import islice, pairwise, zip_longest
+from itertools import pairwise, zip_longest
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
@@ -106,27 +106,10 @@ class Snapshot:
         """Raise :class:`Declined` if an object has changed since the snapshot was taken."""
         if _global_generators() != self._generators:
             raise Declined("your code uses a global random generator")
-        for reached, _, new in self._changes():
-            raise Declined(f"your code changes {_name(reached, new[1])}")
-
-    @_declining_on_error()
-    def changed_state(self) -> str:
-        """Return the name of an object that has changed, or "". A cache, or a list that only grows, is no state."""
-        for reached, old, new in self._changes():
-            is_log = type(reached.value) is list and old is _ABSENT and not _is_read(reached)
-            if not is_log and _is_users_data(reached) and type(reached.value) is not _CACHE:
-                return _name(reached, new[1])
-        return ""
-
-    def _changes(self) -> Iterator[tuple[Reached, Reference, Reference]]:
-        """Yield each object that has changed, with its first reference that differs: the old one and the new one."""
         for reached, state in self._states:
             present = _packed(reached.value) if id(reached.value) in self._tables else _state(reached)
-            for old, new in zip_longest(state, present, fillvalue=_ABSENT):
-                is_equal = type(old[2]) is type(new[2]) in ATOMS and old[2] == new[2]
-                if old[1] != new[1] or not (old[2] is new[2] or is_equal):
-                    yield reached, old, new
-                    break
+            if difference := first_difference(state, present):
+                raise Declined(f"your code changes {_name(reached, difference[1])}")
 
     @_declining_on_error()
     def outline(self) -> set[str]:
@@ -144,6 +127,15 @@ class Snapshot:
                 parts = [f"{name}={describe(value)}" for _, name, value in state]
                 found.add(repr(parts if isinstance(reached.value, list | tuple | dict) else sorted(parts)))
         return found
+
+
+def first_difference(before: list[Reference], after: list[Reference]) -> Reference | None:
+    """Return the first reference of an object that is not what it was."""
+    for old, new in zip_longest(before, after, fillvalue=_ABSENT):
+        is_equal = type(old[2]) is type(new[2]) in ATOMS and old[2] == new[2]
+        if old[1] != new[1] or not (old[2] is new[2] or is_equal):
+            return new
+    return None
 
 
 @_declining_on_error()
@@ -170,47 +162,6 @@ def _is_patch(member: Any, is_own: Callable[[str], bool]) -> bool:
 
 def _global_generators() -> bytes:
     return pickle.dumps((random.getstate(), np.random.get_state()))  # noqa: NPY002
-
-
-def global_generators_of(code: Any) -> set[str]:
-    """Return those of "random" and "numpy" whose global generator some code may use."""
-    generators = {"random": (random, getattr(random.seed, "__self__", None)), "numpy": (np.random,)}
-    found = set()
-    for reached in islice(walker.walk([code], _followed_in_users_code), MAX_REFERENCES):
-        found |= {name for name, owners in generators.items() if any(reached.value is owner for owner in owners)}
-        if _is_numpy_function(reached.value) and reached.value.__module__.startswith("numpy.random"):
-            found.add("numpy")
-    return found
-
-
-def iterators_of(code: Any) -> Iterator[str]:
-    """Yield the names of the generators and the iterators of itertools that some code reaches. Any use changes them."""
-    for reached in islice(walker.walk([code], _followed_in_users_code), MAX_REFERENCES):
-        if type(reached.value) is types.GeneratorType or type(reached.value).__module__ == "itertools":
-            yield _name(reached)
-
-
-def _followed_in_users_code(reached: Reached) -> Iterable[Reference]:
-    value = reached.value
-    if issubclass(type(value), (ModuleType, *CONTAINERS, *WRAPPERS, types.BuiltinFunctionType)) or not _library(value):
-        return _followed(reached)
-    return walker.in_user_code(reached)
-
-
-def _is_users_data(reached: Reached) -> bool:
-    """Return False for what an object of a library keeps for itself, and for the members of a library's module."""
-    source = reached.source
-    while source is not None:
-        if reached.via in ("attribute", "native", "closure") and _library(source.value) not in ("", "types"):
-            return False
-        reached, source = source, source.source
-    return True
-
-
-def _is_read(reached: Reached) -> bool:
-    """Return whether the function that names an object uses it for more than its methods, as in ``len(log)``."""
-    user = None if reached.source is None else reached.source.value
-    return type(user) is FunctionType and reached.name in _uses(user.__code__).escaping
 
 
 def _name(reached: Reached, member: str = "") -> str:
@@ -344,11 +295,11 @@ def _state(reached: Reached) -> list[Reference]:
     raise Declined(f"your code may change {_name(reached)}")
 
 
-def _packed(value: Any) -> list[Reference]:
+def _packed(value: Any, *, is_limited: bool = True) -> list[Reference]:
     """Return the state of a table: a pickle of its data, and the other objects in it. It is empty for another value."""
     if type(value) not in (list, tuple, dict, defaultdict, set, frozenset) or len(value) < _MIN_TABLE:
         return []
-    pickler = _TablePickler(file := _TableFile())
+    pickler = _TablePickler(file := _TableFile() if is_limited else io.BytesIO())
     try:
         pickler.dump((value.default_factory, dict(value)) if type(value) is defaultdict else value)
     except RecursionError:
@@ -368,7 +319,7 @@ class _TableFile(io.BytesIO):
 class _TablePickler(pickle.Pickler):
     """Writes built-in containers and users' plain objects by content, and others by identity. Runs no users' code."""
 
-    def __init__(self, file: _TableFile) -> None:
+    def __init__(self, file: io.BytesIO) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
         self.others: dict[int, Any] = {}
         self._is_plain: dict[int, bool] = {}  # by the id of a class

@@ -13,6 +13,7 @@ from .._compat._saved import refuse_later
 from .._core import World, nanoseconds
 from .._support import _deferred
 from .._support._room import fits
+from .._usercode.current_run import Run
 from .._usercode.subclasses import check_subclass
 from ..checkers.records import table
 from ..errors import (
@@ -815,7 +816,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
     @contextmanager
     def _annotating_violations(self) -> Iterator[None]:
         try:
-            with OneCall():  # a warning must not stop a handler
+            with OneCall(), Run(self):  # a warning must not stop a handler
                 yield
         except InvariantViolation as violation:
             if violation.trace is None:

@@ -1,25 +1,22 @@
 """Handles a policy's use of global random generators, closures and globals.
 
 Each balancer copies the attributes, but nothing else. So the generators are seeded for each call, and other state
-belongs to the first balancer that changes it: a fork or a second pool would go on where that one has stopped.
+belongs to the first pool that changes it: a fork or a second pool would go on where that one has stopped. Only changes
+that outlast a call such as ``run`` can reach another pool, so the variables are compared at its beginning and its end.
 """
 
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext, suppress
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from typing import Any
 
-from ..._parallel._reachable import Snapshot, global_generators_of, iterators_of
-from ..._parallel._workers import Declined
+from ..._parallel._variables import Variables, global_generators_of, iterators_of
+from ..._usercode.current_run import Run, current_run
 from ..._usercode.seeding import seeded
 from ...errors import ParameterError
 from ._code import function_named
-
-WATCHED_CALLS = frozenset(2**power for power in range(11))
-"""The calls of a policy that are watched for changes. Each takes as long as tens of others."""
 
 
 class Outside:
@@ -27,41 +24,53 @@ class Outside:
 
     def __init__(self, code: Any) -> None:
         self._generators = global_generators_of(code)
-        self._calls = 0
-        self._variable = next(iterators_of(code), "")  # one that the policy changes
-        self._owner: weakref.ref[Any] | None = None
+        self._iterator = next(iterators_of(code), "")
+        self._owner: weakref.ref[Any] | None = None  # the pool that has changed a variable
+        self._original: Variables | None = None  # as they were before that
 
     def call(self, balancer: object, code: Any, seed: int, method: Callable[..., Any], *arguments: Any) -> Any:
         """Call a method of the policy ``code`` for a balancer."""
-        self._calls += 1
-        if self._variable:
-            self._require_owner(balancer, code)
-        is_watched = self._calls in WATCHED_CALLS and not self._variable
-        if not (is_watched or self._generators):
+        if (run := current_run()) is None:
+            with Run(balancer):
+                return self.call(balancer, code, seed, method, *arguments)
+        if self not in run.at_end:
+            self._begin(run, code)
+        if not self._generators:
             return method(*arguments)
         # With the seed of request.rng, both would give the same numbers.
-        generators = seeded(f"global {seed}", with_numpy="numpy" in self._generators)
-        with self._watched(balancer, code) if is_watched else nullcontext(), generators:
+        with seeded(f"global {seed}", with_numpy="numpy" in self._generators):
             return method(*arguments)
 
-    def _require_owner(self, balancer: object, code: Any) -> None:
-        self._owner = self._owner or weakref.ref(balancer)
-        if self._owner() is not balancer:
-            problem = (
-                f"it keeps state in {self._variable}, which another balancer, pool or fork has used, so runs would not "
-                "repeat. Keep that state in the attributes of an object with a method __call__(self, request, servers)"
-            )
-            raise ParameterError("policy", code, "a policy whose state is in its attributes", problem)
+    def _begin(self, run: Run, code: Any) -> None:
+        if self._iterator:
+            self._claim(run.cluster, code, self._iterator)
+        elif self._original is not None and not self._is_owner(run.cluster):
+            if variable := self._original.changed():
+                raise _shared_state(code, variable)
+            self._owner = self._original = None  # the user has reset them
+        is_known = self._is_owner(run.cluster)
+        run.at_end[self] = (lambda: None) if is_known else partial(self._end, run.cluster, code, Variables(code))
 
-    @contextmanager
-    def _watched(self, balancer: object, code: Any) -> Iterator[None]:
-        snapshot = None
-        with suppress(Declined):  # it refers to an object that cannot be inspected
-            snapshot = Snapshot([code], trusts_libraries=True)
-        yield
-        with suppress(Declined):
-            if snapshot is not None and (variable := snapshot.changed_state()):
-                self._variable, self._owner = variable, weakref.ref(balancer)
+    def _end(self, pool: object, code: Any, before: Variables) -> None:
+        if variable := before.changed():
+            self._claim(pool, code, variable)
+            self._original = before
+
+    def _is_owner(self, pool: object) -> bool:
+        return self._owner is not None and self._owner() is pool
+
+    def _claim(self, pool: object, code: Any, variable: str) -> None:
+        self._owner = self._owner or weakref.ref(pool)
+        if not self._is_owner(pool):
+            raise _shared_state(code, variable)
+
+
+def _shared_state(code: Any, variable: str) -> ParameterError:
+    problem = (
+        f"it keeps state in {variable}, which another pool or fork has changed, so runs would not repeat. "
+        "Keep that state in the attributes of an object with a method __call__(self, request, servers)"
+    )
+    return ParameterError("policy", code, "a policy whose state is in its attributes", problem)
 
 
 @cache

@@ -1,13 +1,17 @@
 """Tests policies that are written in Python."""
 
 import itertools
+import logging
 import pickle
 import random
+import re
+import statistics
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -201,7 +205,27 @@ def with_outside_state():
         served[name] += 1
         return name
 
+    flag, table, box, numbers = {"on": False}, [0] * 600_000, SimpleNamespace(seen=[]), np.zeros(4)[:2]
+    lock = threading.Lock()
+
+    def late(request, servers):
+        flag["on"] |= request.time > 1.5
+        return "s1" if flag["on"] else "s0"
+
+    def late_in_a_table(request, servers):
+        with lock:  # its state cannot be read
+            table[-1] |= request.time > 1.5
+        return f"s{table[-1]}"
+
+    def late_in_an_array(request, servers):
+        numbers[0] = max(numbers[0], request.time > 1.5)
+        return f"s{numbers[0]:.0f}"
+
     return {
+        "flag": late,
+        "table": late_in_a_table,
+        "numbers": late_in_an_array,
+        "seen": lambda request, servers: box.seen.append(1) or list(servers)[len(box.seen) % 3],
         "turn": lambda request, servers: list(servers)[next(turn) % 3],
         "count": rebinding,
         "served": counting,
@@ -211,12 +235,45 @@ def with_outside_state():
 
 
 @pytest.mark.parametrize("variable", list(with_outside_state()))
-def test_state_outside_of_a_policy_serves_one_balancer_and_no_fork(variable):
-    pool = dl.LoadBalancer(3, policy=with_outside_state()[variable])
+def test_state_outside_of_a_policy_serves_one_pool_and_no_fork(variable):
+    pool = dl.LoadBalancer(3, policy=with_outside_state()[variable], balancers=2)
     pool.workload(limit=30)
-    assert sum(pool.run().served().values()) == 30
-    with pytest.raises(dl.ParameterError, match="it keeps state in .* attributes of an object"):
+    assert sum(pool.run_for("50ms").run().served().values()) == 30
+    with pytest.raises(dl.ParameterError, match=f"it keeps state in '{variable}'.* attributes of an object"):
         fingerprints_of_a_fork(with_outside_state()[variable])
+
+
+def test_the_user_may_set_and_reset_the_variables_of_a_policy_between_runs():
+    settings = {"first": 0, "calls": 0}
+
+    def counting(request, servers):
+        settings["calls"] += 1
+        return f"s{settings['first']}"
+
+    def constant(request, servers):
+        return f"s{settings['first']}"
+
+    for first in (1, 2, 0):
+        settings["first"] = first
+        finish(pool := instant_pool(3, policy=constant), limit=5)
+        assert pool.served()[f"s{first}"] == 5
+    for _ in range(2):
+        settings["calls"] = 0
+        finish(instant_pool(3, policy=counting), limit=5)
+        assert settings["calls"] == 5
+
+
+def test_a_policy_may_refer_to_its_pool_and_use_libraries():
+    pools, log = [], logging.getLogger("policy")
+
+    def reading(request, servers):
+        log.debug("%s", re.sub("[0-9]", "", str(request.key)))
+        return min(servers, key=lambda name: (statistics.mean([servers[name].outstanding, len(pools)]), name))
+
+    pools.append(dl.LoadBalancer(3, policy=reading))
+    pools[0].workload(rate=100, limit=50)
+    fork = pools[0].run_for("0.2s").fork()
+    assert pools[0].run().fingerprint == fork.run().fingerprint
 
 
 def test_a_log_or_a_cache_is_no_state():
