@@ -182,7 +182,11 @@ pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
 }
 
 /// Like [`open`], but fails unless `has_room` accepts the size of the body.
-pub fn open_within(kind: &str, bytes: &[u8], has_room: crate::HasRoom<'_>) -> Result<Vec<u8>, OpenError> {
+pub fn open_within(
+    kind: &str,
+    bytes: &[u8],
+    has_room: &mut dyn FnMut(usize) -> bool,
+) -> Result<Vec<u8>, OpenError> {
     let damaged = || OpenError::Damaged(kind.to_owned());
     if !is_saved(bytes) {
         return migrations::body_without_header(kind, bytes)

@@ -23,6 +23,7 @@ mod names;
 mod parts;
 pub mod pieces;
 mod reader;
+pub mod room;
 mod samples;
 pub mod shared;
 pub mod side_table;
@@ -84,17 +85,9 @@ pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
 /// # Errors
 /// Fails if the bytes are corrupt or do not encode a `T`.
 pub fn read_known<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Error> {
-    read_within(bytes, &mut |_| true)
-}
-
-/// A function that returns `true` if so many more bytes fit into memory.
-pub type HasRoom<'a> = &'a mut dyn FnMut(usize) -> bool;
-
-/// Like [`read_known`], but regularly asks `has_room` for the memory that it may need next, and fails without it.
-pub fn read_within<T: DeserializeOwned>(bytes: &[u8], has_room: HasRoom<'_>) -> Result<(T, bool), Error> {
     let (names, body) = NameTable::read(bytes)?;
     let mut body = source::Body::new(Tokens::new(body, &names));
-    let value = read_all(reader::Reader::new(&mut body, Some(has_room)))?;
+    let value = read_all(reader::Reader::new(&mut body))?;
     if body.is_at_end() { Ok((value, body.is_known())) } else { Err(Error::damaged()) }
 }
 
@@ -103,7 +96,7 @@ pub fn read_within<T: DeserializeOwned>(bytes: &[u8], has_room: HasRoom<'_>) -> 
 /// # Errors
 /// Fails if the source does not hold a `T`.
 pub fn read_from<'a, T: DeserializeOwned>(source: &mut dyn source::Source<'a>) -> Result<T, Error> {
-    read_all(reader::Reader::new(source, None))
+    read_all(reader::Reader::new(source))
 }
 
 fn read_all<T: DeserializeOwned>(mut reader: reader::Reader<'_, '_>) -> Result<T, Error> {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
 use super::source::{Expected, Item, Shared, Source};
-use super::{Error, HasRoom, shared};
+use super::{Error, shared};
 
 /// The maximum nesting depth. It is far above that of any real state, and low enough to prevent a stack
 /// overflow.
@@ -27,7 +27,6 @@ pub struct Reader<'a, 's> {
     /// The shared (`Arc`) values, indexed by order of first occurrence in the body. `None` if a value has not
     /// been completely read.
     shared: Vec<Option<shared::Erased>>,
-    has_room: Option<&'s mut (dyn FnMut(usize) -> bool + 's)>,
     /// Number of items, entries and fields so far.
     count: usize,
 }
@@ -50,8 +49,8 @@ enum Open {
 }
 
 impl<'a, 's> Reader<'a, 's> {
-    pub fn new(source: &'s mut dyn Source<'a>, has_room: Option<HasRoom<'s>>) -> Self {
-        Self { source, open: Vec::new(), name: Cow::Borrowed(""), shared: Vec::new(), has_room, count: 0 }
+    pub fn new(source: &'s mut dyn Source<'a>) -> Self {
+        Self { source, open: Vec::new(), name: Cow::Borrowed(""), shared: Vec::new(), count: 0 }
     }
 
     /// Fails unless the items until the next check fit into memory, and the open lists can double their capacity.
@@ -62,8 +61,11 @@ impl<'a, 's> Reader<'a, 's> {
             _ => 0,
         };
         let items = ITEMS_PER_CHECK + self.open.iter().map(growth).sum::<usize>();
-        let has_room = self.has_room.as_mut().is_none_or(|has_room| has_room(items * BYTES_PER_ITEM));
-        if has_room { Ok(()) } else { Err(Error::new("there is not enough memory")) }
+        if crate::room::fits(items * BYTES_PER_ITEM) {
+            Ok(())
+        } else {
+            Err(Error::new("there is not enough memory"))
+        }
     }
 
     /// Pushes a container on the stack. Fails at the maximum depth.

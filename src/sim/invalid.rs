@@ -19,6 +19,13 @@ impl Invalid {
         Self { parameter: parameter.into(), value: value.to_string(), allowed }
     }
 
+    /// Fails unless a table of so many bytes, which is rebuilt from a file, fits into memory.
+    #[doc(hidden)]
+    pub fn unless_table_fits(bytes: usize) -> Result<(), Self> {
+        let refusal = || Self::new("the size of a table in bytes", bytes, "one that fits into memory");
+        distlab_data::room::fits(bytes).then_some(()).ok_or_else(refusal)
+    }
+
     /// Prefixes the parameter's path with `outer`: `sigma` within `latency` becomes `latency.sigma`.
     pub fn within(mut self, outer: &str) -> Self {
         self.parameter = format!("{outer}.{}", self.parameter);

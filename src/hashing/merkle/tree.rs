@@ -64,7 +64,12 @@ impl From<Tree> for Saved {
 impl TryFrom<Saved> for Tree {
     type Error = Error;
     fn try_from(saved: Saved) -> Result<Self, Error> {
-        let mut tree = Self::new(saved.scheme.checked()?, saved.shape.checked()?)?;
+        /// The peak bytes for each pair.
+        const PAIR_BYTES: usize = 250;
+        let (scheme, shape) = (saved.scheme.checked()?, saved.shape.checked()?);
+        let node_bytes = shape.leaves().saturating_mul(2).saturating_mul(scheme.width_at(0));
+        Invalid::unless_table_fits(node_bytes.saturating_add(saved.pairs.len().saturating_mul(PAIR_BYTES)))?;
+        let mut tree = Self::new(scheme, shape)?;
         let mut dirty = Vec::new();
         for (key, pair) in saved.pairs {
             dirty.push(tree.insert(key, pair)?.0);

@@ -421,7 +421,12 @@ distlab_sim::impl_by_key!([PartialEq], HashRing, |ring| (&ring.settings, &ring.s
 impl TryFrom<State> for HashRing {
     type Error = Error;
     fn try_from(state: State) -> Result<Self, Error> {
+        /// The peak bytes for each virtual node.
+        const TOKEN_BYTES: usize = 130;
         state.settings.check()?;
+        Invalid::unless_table_fits(
+            state.tokens.iter().map(Vec::len).sum::<usize>().saturating_mul(TOKEN_BYTES),
+        )?;
         Self::with(state.settings, state.servers, state.tokens).map(migrations::migrate)
     }
 }

@@ -134,6 +134,7 @@ impl TryFrom<Saved> for Maglev {
     type Error = Error;
     fn try_from(saved: Saved) -> Result<Self, Error> {
         let Saved { servers, hash, seed, size, turns_by_name } = saved;
+        Invalid::unless_table_fits((size as usize).saturating_mul(size_of::<u32>()))?;
         Self::build(Params { servers, hash, seed, size }, turns_by_name)
     }
 }

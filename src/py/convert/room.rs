@@ -76,10 +76,15 @@ fn charge_task(bytes: usize) -> PyResult<()> {
 
 /// Like [`charge`], for a caller that cannot return the error. [`take_refusal`] then has it.
 pub fn has_room(bytes: usize) -> bool {
-    charge(bytes).map_err(|error| REFUSAL.set(Some(error))).is_ok()
+    is_granted(charge(bytes))
 }
 
-/// Returns the error of the last call of [`has_room`] that has failed.
+/// Returns whether a check has passed, and otherwise keeps its error for [`take_refusal`].
+pub fn is_granted(check: PyResult<()>) -> bool {
+    check.map_err(|error| REFUSAL.set(Some(error))).is_ok()
+}
+
+/// Returns the error that [`is_granted`] has last kept.
 pub fn take_refusal() -> Option<PyErr> {
     REFUSAL.take()
 }

@@ -39,25 +39,15 @@ pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
 /// Like [`load`], given the body of the file.
 pub fn load_body<T: DeserializeOwned>(kind: &str, saved: &[u8], body: &[u8]) -> PyResult<T> {
     let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
-    let mut room = Ok(());
-    let read = distlab_data::read_within(body, &mut |bytes| {
-        room = room::require(bytes, LOADING);
-        room.is_ok()
-    });
-    room?;
+    let has_room = |bytes| room::is_granted(room::require(bytes, LOADING));
+    let read = distlab_data::room::checked_by(has_room, || distlab_data::read_known(body));
+    room::take_refusal().map_or(Ok(()), Err)?;
     match (read, file::later_version(saved)) {
         (Err(_) | Ok((_, false)), Some(version)) => {
             Err(refused(file::OpenError::Unknown(version.to_owned())))
         }
         (read, _) => read.map(|it| it.0).map_err(|error| unreadable(kind, &error)),
     }
-}
-
-/// Fails unless the tables that are rebuilt from a body fit into memory, since a small file can describe large ones.
-///
-/// `Outline` has only the fields that give their size. If it cannot be read, loading reports the reason.
-pub fn require_tables<Outline: DeserializeOwned>(body: &[u8], bytes: fn(Outline) -> usize) -> PyResult<()> {
-    distlab_data::read(body).map_or(Ok(()), |outline| room::require(bytes(outline), LOADING))
 }
 
 /// Returns the decompressed body of the output of [`save`].

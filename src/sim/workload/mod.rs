@@ -474,6 +474,8 @@ struct Saved {
 impl TryFrom<Saved> for Generator {
     type Error = Invalid;
     fn try_from(saved: Saved) -> Result<Self, Invalid> {
+        saved.workload.keys.check()?;
+        Invalid::unless_table_fits(saved.workload.table_bytes())?;
         Self::restore(saved, None)
     }
 }

@@ -110,6 +110,8 @@ REFUSED = {
         "pickle.dumps(hashing.Maglev(2, size=33_554_393)) -> pickle.loads(given)",
         "pickle.dumps(hashing.HashRing(100, vnodes=15_000)) -> pickle.loads(given)",
         "pickle.dumps(hashing.MerkleTree(leaves=2**23)) -> pickle.loads(given)",
+        "dl.LoadBalancer(2, policy='hash', placement=hashing.Maglev(['s0', 's1'], size=33_554_393)).save() -> dl.load(given)",
+        "hashing.Maglev(['s0', 's1'], size=33_554_393) -> dl.LoadBalancer(2, policy='hash', placement=given)",
         "pickled_workloads(20, 1_000_000) -> pickle.loads(given)",
     ],
     "first fork": ["after(400_000, dl.LoadBalancer(2, work='9s', hardware='ideal')) -> given.fork()"],

@@ -64,4 +64,5 @@ def _saved(placement: Any, parameter: str) -> bytes | CustomPlacement:
         raise ParameterError(parameter, placement, allowed)
     with units.called(parameter, "key"):
         placement.lookup("k0")  # some take only integers
+    placement._require_room_to_change()  # the pool builds its tables again
     return placement._native.save()

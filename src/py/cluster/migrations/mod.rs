@@ -18,7 +18,7 @@ use pyo3::prelude::*;
 use serde::de::DeserializeOwned;
 
 use crate::actor::Actor;
-use crate::world::save::{KIND, Opened, require_key_tables};
+use crate::world::save::{KIND, Opened};
 
 /// The header of files in format 1, which hold a world without notes.
 const FORMAT_1: &[u8] = b"distlab world\n0.1.0\n";
@@ -39,7 +39,6 @@ pub fn read<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {
     if file::version(bytes).unwrap_or_default() < [0, 9, 0] {
         body = pools::migrate_body(&body).map_err(|error| saved::unreadable(kind, &error))?.unwrap_or(body);
     }
-    require_key_tables(&body)?;
     saved::load_body(kind, bytes, &body)
 }
 

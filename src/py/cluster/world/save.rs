@@ -3,14 +3,13 @@ use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_data::file::{self, Part, Spool};
-use distlab_data::{Deserialize, NameTable, Serialize};
+use distlab_data::{Deserialize, Serialize};
 use distlab_py_convert::errors::bad_value;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::{Plain, give};
 use distlab_py_convert::room::{self, Task};
 use distlab_py_convert::saved;
-use distlab_sim::workload::Workload;
 use distlab_sim::{Protocol, World, interned};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
@@ -37,40 +36,6 @@ struct Cluster<'a> {
 pub struct Opened {
     pub notes: Plain,
     pub world: World<Actor>,
-}
-
-/// The path from the contents of a file to the settings of its workloads.
-#[derive(Deserialize)]
-struct Outline {
-    world: WorldOutline,
-}
-
-#[derive(Deserialize)]
-struct WorldOutline {
-    core: CoreOutline,
-}
-
-#[derive(Deserialize)]
-struct CoreOutline {
-    loads: Vec<LoadOutline>,
-}
-
-#[derive(Deserialize)]
-struct LoadOutline {
-    workload: Workload,
-}
-
-/// Fails unless the tables of popularities fit into memory, which each workload of a file's body builds again.
-pub fn require_key_tables(body: &[u8]) -> PyResult<()> {
-    // The outline takes a pass over the body, which most files do not need.
-    let has_table = |variant: &&str| matches!(*variant, "zipf" | "latest");
-    if !NameTable::read(body).is_ok_and(|(table, _)| table.names.iter().any(has_table)) {
-        return Ok(());
-    }
-    saved::require_tables(body, |outline: Outline| {
-        let loads = outline.world.core.loads.iter().filter(|load| load.workload.keys.check().is_ok());
-        loads.map(|load| load.workload.table_bytes()).fold(0, usize::saturating_add)
-    })
 }
 
 /// Keeps the compressed frames of a file in a Python file object or, without one, in memory.

@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::hashing::pickles::deserialize;
+use crate::hashing::deserialize;
 
 fn to_py_err(error: Error, known: Vec<String>) -> PyErr {
     match error {
@@ -214,7 +214,7 @@ impl Partitions {
     /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(bytes: &[u8]) -> PyResult<Self> {
-        let (table, hash) = deserialize::<(EqualPartitions, Hash)>("partitions", bytes, |_| Ok(()))?;
+        let (table, hash) = deserialize::<(EqualPartitions, Hash)>("partitions", bytes)?;
         Ok(Self { table: Mutex::new(table), hash })
     }
 }

@@ -16,7 +16,7 @@ use pyo3::types::{PyBytes, PyDict, PyList};
 use read::{Chunk, Columns, RawColumn, Values, key, key_to_py, keys_to_py, read_keys};
 
 use super::keys::{CHUNK, Column};
-use crate::hashing::pickles;
+use crate::hashing::deserialize;
 
 /// A Merkle tree with copy-on-write sharing: readers take a snapshot, and a writer clones the tree if a
 /// snapshot is in use.
@@ -258,7 +258,7 @@ impl MerkleTree {
     /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
-        let tree = py.detach(|| pickles::tree(bytes))?;
+        let tree: Tree = py.detach(|| deserialize("tree", bytes))?;
         Ok(Self { tree: Mutex::new(Arc::new(tree)) })
     }
 }

@@ -14,7 +14,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use super::keys::{Column, with_key};
-use crate::hashing::pickles;
+use crate::hashing::deserialize;
 
 /// A one-dimensional numpy array.
 type Numbers<'py, T> = Bound<'py, PyArray1<T>>;
@@ -385,6 +385,6 @@ impl Placement {
     /// Deserializes the result of `save`.
     #[staticmethod]
     fn load(bytes: &[u8]) -> PyResult<Self> {
-        pickles::placement(bytes).map(Self::of)
+        deserialize("placement", bytes).map(Self::of)
     }
 }
