@@ -317,9 +317,10 @@ impl Siblings {
 
 /// Returns the `versions` that none of the `rivals` replaces. The rivals must be sorted by name.
 fn survivors<'a>(versions: &[&'a Arc<Version>], rivals: &[&Arc<Version>]) -> Versions<'a> {
-    let (blind, informed): (Versions<'_>, Versions<'_>) =
+    let (blind, mut informed): (Versions<'_>, Versions<'_>) =
         rivals.iter().copied().partition(|rival| rival.blind_writer().is_some());
-    let is_replaced = |version: &Version| {
+    let replaceable = replaceable_by(&informed, versions.len());
+    let mut is_replaced = |version: &Version| {
         // A blind writer replaces no request of another client.
         let blind = match version.request.filter(|request| request.actor.is_client()) {
             Some(request) => {
@@ -328,9 +329,29 @@ fn survivors<'a>(versions: &[&'a Arc<Version>], rivals: &[&Arc<Version>]) -> Ver
             }
             None => &blind[..],
         };
-        blind.iter().chain(&informed).any(|rival| rival.replaces(version))
+        if blind.iter().any(|rival| rival.replaces(version)) {
+            return true;
+        }
+        if replaceable.as_ref().is_some_and(|names| !names.has(version.name())) {
+            return false;
+        }
+        // A writer that has read one of them has usually read many, so it is tried first for the next.
+        let found = informed.iter().position(|rival| rival.replaces(version));
+        found.inspect(|&at| informed[..=at].rotate_right(1)).is_some()
     };
     versions.iter().copied().filter(|version| !is_replaced(version)).collect()
+}
+
+/// Returns the names of all versions that some rivals can replace, if that costs less than comparing all pairs. In an
+/// overload, a hot key has hundreds of siblings.
+fn replaceable_by(rivals: &[&Arc<Version>], versions: usize) -> Option<DotSet> {
+    const MIN_VERSIONS: usize = 16;
+    const MIN_RIVALS: usize = 4;
+    let is_dotted = |rival: &&Arc<Version>| matches!(rival.stamp, Stamp::Seen);
+    (versions >= MIN_VERSIONS && rivals.len() >= MIN_RIVALS && rivals.iter().all(is_dotted)).then(|| {
+        // A rival also replaces another copy of its own request.
+        DotSet::union(rivals.iter().map(|rival| &rival.seen), rivals.iter().filter_map(|rival| rival.request))
+    })
 }
 
 /// Returns the first occurrence of each value, in order.

@@ -353,6 +353,27 @@ proptest! {
 }
 
 #[test]
+fn a_merge_of_many_siblings_drops_only_those_that_were_seen_or_repeated() {
+    let write = |node, client, seen: &[u32]| {
+        let seen = seen
+            .iter()
+            .fold(DotSet::default(), |all, other| all.with(Some(request(*other, 1)), dot(0, *other)));
+        Version::new(dot(node, client), None, seen, Stamp::Seen, Some(request(client, 1)))
+    };
+    let all =
+        |versions: Vec<Version>| versions.into_iter().fold(Siblings::default(), |all, new| all.with(new));
+    let own = all((10..50).map(|client| write(0, client, &[1])).collect());
+    // Each of these has seen one of the first 20, and one is a retry of request 49 at another node.
+    let others =
+        all((60..80).map(|client| write(1, client, &[client - 50])).chain([write(1, 49, &[1])]).collect());
+    let expected: Vec<Dot> =
+        (30..50).map(|count| dot(0, count)).chain((60..80).map(|count| dot(1, count))).collect();
+    for merged in [own.with(others.clone()), others.with(own.clone())] {
+        assert_eq!(merged.by_dot().iter().map(|version| version.dot).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
 fn the_other_rules_lose_updates() {
     let mut rng = distlab_sim::Rng::stream(1, distlab_sim::Purpose::Hashing, 0, 0);
     let mut draw = || {
