@@ -16,7 +16,7 @@ pub fn find(word: u64, byte: u8) -> u32 {
 
 /// Parses the first `count` (1 to 8) characters of `word`, starting at its lowest byte. Returns `None` if any
 /// of them is not a hexadecimal digit.
-#[inline]
+#[inline(always)]
 pub fn value(word: u64, count: u32) -> Option<u64> {
     let missing = 64 - 8 * count;
     // Shift out the unused characters, and pad with leading '0' digits.

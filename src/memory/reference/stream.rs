@@ -3,7 +3,7 @@
 //! Input is delivered in blocks of whole lines or records, so memory use is bounded for a trace of any size. The
 //! caller decompresses it, and converts text to UTF-8. Output may be compressed with gzip or zstd.
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, Write};
 use std::path::Path;
 
 /// Target size of a block in bytes.
@@ -12,7 +12,7 @@ const BLOCK: usize = 1 << 18;
 pub const MAX_LINE_LEN: usize = 1 << 16;
 
 /// A source of bytes.
-pub type Source = Box<dyn Read + Send>;
+pub type Source = Box<dyn BufRead + Send>;
 
 /// The boundaries at which a block may end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl Blocks {
     /// Creates a stream that reads `source` on demand. It reads the start at once, to find the line ending.
     pub fn inline(mut source: Source, unit: Unit) -> io::Result<Self> {
         let mut rest = Vec::new();
-        (&mut source).take(MAX_LINE_LEN as u64).read_to_end(&mut rest)?;
+        append(&mut source, &mut rest, MAX_LINE_LEN)?;
         let cr_endings = unit == Unit::Line && !rest.contains(&b'\n') && rest.contains(&b'\r');
         Ok(Self { source, unit, rest, ended: false, cr_endings })
     }
@@ -62,7 +62,7 @@ impl Blocks {
         if self.ended {
             return Ok(());
         }
-        self.ended = (&mut self.source).take(BLOCK as u64).read_to_end(block)? < BLOCK;
+        self.ended = !append(&mut self.source, block, BLOCK)?;
         if self.cr_endings {
             block.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
         }
@@ -78,6 +78,21 @@ impl Blocks {
         }
         Ok(())
     }
+}
+
+/// Appends `count` bytes, and returns `false` if the source ends before. `read_to_end` would first zero their place.
+fn append(source: &mut Source, to: &mut Vec<u8>, mut count: usize) -> io::Result<bool> {
+    while count > 0 {
+        let ready = source.fill_buf()?;
+        let taken = ready.len().min(count);
+        if taken == 0 {
+            return Ok(false);
+        }
+        to.extend_from_slice(&ready[..taken]);
+        source.consume(taken);
+        count -= taken;
+    }
+    Ok(true)
 }
 
 /// An output file with optional compression.
@@ -127,7 +142,7 @@ impl Sink {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Cursor;
+    use std::io::{BufReader, Cursor, Read};
 
     use super::*;
 
@@ -142,7 +157,7 @@ mod tests {
     }
 
     fn blocks(bytes: Vec<u8>, unit: Unit) -> io::Result<Vec<Vec<u8>>> {
-        let mut from = Blocks::inline(Box::new(ShortReads(Cursor::new(bytes), 1)), unit)?;
+        let mut from = Blocks::inline(Box::new(BufReader::new(ShortReads(Cursor::new(bytes), 1))), unit)?;
         let mut all = vec![];
         loop {
             let mut block = vec![];

@@ -1,6 +1,6 @@
 //! Reads Python file objects from Rust, and decompresses them.
 
-use std::io::{self, Read};
+use std::io::{self, BufRead, Read};
 
 use distlab_py_convert::errors::bad_type;
 use parking_lot::Mutex;
@@ -37,13 +37,23 @@ impl PythonFile {
     }
 }
 
-impl Read for PythonFile {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+impl BufRead for PythonFile {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.unread().is_empty() {
             Python::attach(|py| self.refill(py)).map_err(io::Error::other)?;
         }
-        let count = self.unread().read(to)?;
+        Ok(self.unread())
+    }
+
+    fn consume(&mut self, count: usize) {
         self.used += count;
+    }
+}
+
+impl Read for PythonFile {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let count = self.fill_buf()?.read(to)?;
+        self.consume(count);
         Ok(count)
     }
 }
@@ -58,16 +68,27 @@ impl Decompressor {
     fn new(format: &str, file: &Bound<'_, PyAny>) -> PyResult<Self> {
         let file = PythonFile::new(file);
         Ok(Self(Mutex::new(match format {
-            "gzip" => Box::new(flate2::read::MultiGzDecoder::new(file)),
-            "zstd" => Box::new(zstd::stream::read::Decoder::new(file)?),
+            "gzip" => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
+            "zstd" => Box::new(zstd::stream::read::Decoder::with_buffer(file)?),
             _ => return Err(PyValueError::new_err(format.to_owned())),
         })))
     }
 
     /// Returns the next bytes, at most `size` of them, and none at the end.
     fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
-        let mut data = Vec::with_capacity(size.min(CHUNK_BYTES));
-        py.detach(|| self.0.lock().by_ref().take(data.capacity() as u64).read_to_end(&mut data))?;
-        Ok(PyBytes::new(py, &data))
+        let (size, mut filled) = (size.min(CHUNK_BYTES), 0);
+        let bytes = PyBytes::new_with(py, size, |buffer| {
+            py.detach(|| {
+                let mut source = self.0.lock();
+                while filled < size {
+                    match source.read(&mut buffer[filled..])? {
+                        0 => break,
+                        count => filled += count,
+                    }
+                }
+                Ok(())
+            })
+        })?;
+        Ok(if filled == size { bytes } else { PyBytes::new(py, &bytes.as_bytes()[..filled]) })
     }
 }
