@@ -2631,7 +2631,12 @@ class LogParser:
     def json(paths: Sequence[Sequence[str]]) -> LogParser: ...
     @staticmethod
     def csv(
-        delimiter: str, columns: Sequence[int], widths: tuple[int, int], starts_with_time: bool, time: int, is_w3c: bool,
+        delimiter: str,
+        columns: Sequence[int],
+        widths: tuple[int, int],
+        starts_with_time: bool,
+        time: int,
+        is_w3c: bool,
         header: Sequence[str],
     ) -> LogParser: ...
     def parse(
@@ -2654,6 +2659,8 @@ class LogParser:
     def json_paths(line: str) -> list[list[str]] | None: ...
     @staticmethod
     def csv_cells(line: str, delimiter: str) -> Cells: ...
+    @staticmethod
+    def csv_rows(text: str, delimiter: str) -> tuple[list[tuple[int, Cells]], int | None]: ...
     @staticmethod
     def is_comment(line: str) -> bool: ...
 

@@ -172,6 +172,20 @@ pub fn split_line(line: &str, delimiter: char) -> Cells {
     splitter.row
 }
 
+/// Returns each row of a small file with its first line, and the line of the first row that has a stray quote.
+pub fn split_rows(text: &str, delimiter: char) -> (Vec<(usize, Cells)>, Option<usize>) {
+    let text = swapped(text, delimiter) + "\n";
+    let mut splitter = Splitter::new(delimiter, text.len() + 8);
+    let (mut rows, mut stray, mut line, mut rest) = (Vec::new(), None, 1, &*text);
+    while !rest.is_empty() {
+        let (row, after) = rest.split_at(splitter.split(rest).unwrap_or(rest.len()));
+        stray = stray.or(splitter.has_stray_quote.then_some(line));
+        rows.push((line, std::mem::take(&mut splitter.row)));
+        (line, rest) = (line + count_line_breaks(row), after);
+    }
+    (rows, stray)
+}
+
 /// Returns `true` if a text starts with `#`, and is no error value of a spreadsheet, such as `#DIV/0!`.
 pub fn is_comment(text: &str) -> bool {
     let Some(text) = text.strip_prefix('#') else { return false };

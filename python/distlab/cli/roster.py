@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import csv
-import io
 import re
 import unicodedata
 from collections import Counter
@@ -11,6 +9,7 @@ from collections.abc import Sequence
 from typing import TypeAlias
 
 from .. import units
+from .._core import LogParser
 from .._support._printable import printable_name
 from .._support._text_files import TextFile
 from ..errors import ParameterError
@@ -49,7 +48,7 @@ def read_students(given: str, columns: Sequence[str] = (), encoding: str | None 
         names = _names(unicodedata.normalize("NFC", text), given, list(columns))
     except ParameterError:
         raise
-    except (OSError, ValueError, csv.Error) as error:
+    except (OSError, ValueError) as error:
         raise ParameterError("--students", given, f"{allowed} ({error})") from None
     names = list(map(printable_name, names))
     if not 1 <= len(names) <= MAX_STUDENTS:
@@ -116,8 +115,7 @@ def _line_of_table(lines: list[str], path: str) -> str | None:
 
 def _rows(text: str, delimiter: str) -> list[_Row]:
     """Return the rows that are not empty."""
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter, skipinitialspace=True)
-    rows = ((reader.line_num, [cell.strip() for cell in cells]) for cells in reader)
+    rows = ((line, [cell.strip() for cell in cells]) for line, cells in LogParser.csv_rows(text, delimiter)[0])
     return [(line, cells) for line, cells in rows if any(cells)]
 
 

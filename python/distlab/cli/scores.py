@@ -14,6 +14,7 @@ from pathlib import Path
 
 from .._compat._saved import write_whole
 from .._compat.migrations.formats import upgraded_scores
+from .._core import LogParser
 from .._support._text_files import TextFile
 from ..assignments import catalog
 from ..assignments.grading import Settings
@@ -39,11 +40,12 @@ class Scores:
         columns = ["name", "score", "maximum", *tests, "remark", "report", "submission", "seed"]
         try:
             text = TextFile(out / SCORES, encoding, parameter="--out").read(sys.maxsize)
-            table = [row for row in csv.reader(io.StringIO(text, newline=""), strict=True) if row] or [columns]
         except FileNotFoundError:
-            table = [columns]
-        except csv.Error as error:
-            raise _refusal(out, f"is not a CSV file ({error})") from None
+            text = ""
+        found, stray = LogParser.csv_rows(text, ",")
+        if stray is not None:
+            raise _refusal(out, f"is not a CSV file (line {stray} has a stray quote)")
+        table = [list(cells) for _, cells in found if len(cells) > 1 or any(cells)] or [columns]
         width = max(map(len, table))
         header, *rows = upgraded_scores([row + [""] * (width - len(row)) for row in table], out)
         if missing := [column for column in columns if column not in header]:

@@ -203,6 +203,12 @@ impl LogParser {
     }
 
     #[staticmethod]
+    fn csv_rows(text: &str, delimiter: char) -> (Vec<(usize, PyCells)>, Option<usize>) {
+        let (rows, stray) = csv::split_rows(text, delimiter);
+        (rows.into_iter().map(|(line, cells)| (line, PyCells(cells))).collect(), stray)
+    }
+
+    #[staticmethod]
     fn is_comment(line: &str) -> bool {
         csv::is_comment(line)
     }
