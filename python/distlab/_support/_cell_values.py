@@ -29,12 +29,27 @@ _WORDS: dict[str, Any] = {"true": True, "false": False} | dict.fromkeys(NULLS)
 _WHOLE = re.compile(r"(0|-?[1-9][0-9]{0,600})(\.0+|,0)?")
 _NUMERAL = re.compile(r"[-+]?[0-9.,]{1,40}(?:[eE][-+]?[0-9]{1,3})?")
 _SCIENTIFIC = re.compile(r"-?[0-9](?:\.[0-9]+)?[eE][-+][0-9]{1,2}")
+_YEAR_LAST = re.compile(r"\s*([0-9]{1,2})[-/.]([0-9]{1,2})[-/.]([0-9]{4})\b")
 _OPENINGS = ("[", "(", "{", '"', "set()")
 
 
 def is_missing(cell: Any) -> bool:
     """Return whether a cell is None or nan."""
     return cell is None or (isinstance(cell, float) and cell != cell)
+
+
+def may_be_a_word(text: str) -> bool:
+    """Return whether a text stands for a missing value, although no programming language writes its own that way."""
+    return text.lower() in NULLS and text != "None" and text.lower() not in ("", "nil", "null")
+
+
+def year_first_advice(cell: Any) -> str | None:
+    """Return what is allowed in place of a date such as 01/05/2025; None for another cell."""
+    if not (isinstance(cell, str) and (found := _YEAR_LAST.match(cell))):
+        return None
+    first, second, year = found.groups()
+    dates = [f"{year}-{month:0>2}-{day:0>2}" for month, day in ((second, first), (first, second)) if int(month) <= 12]
+    return f"a date with the year first, such as {' or '.join(dict.fromkeys(dates)) or '2025-05-01'}"
 
 
 def is_plain_text(column: Iterable[Any]) -> bool:

@@ -7,13 +7,14 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from itertools import chain
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
-from .._support._cell_values import MAX_EXACT_FLOAT, is_missing
+from .._support._cell_values import MAX_EXACT_FLOAT, is_missing, year_first_advice
 from .._support._exports import decoded
 from ..errors import HistoryError, ParameterTypeError
 
@@ -36,7 +37,7 @@ ORDER = ("invoked_index", "completed_index")
 EXACT = ("invoked_ns", "completed_ns")
 """The columns with exact times in nanoseconds, for when floating point would round them."""
 
-OPTIONAL = (*ORDER, *EXACT, "initial", "question", "past", "stamp", "word")
+OPTIONAL = (*ORDER, *EXACT, "initial", "question", "past", "stamp", "word", "doubt")
 """The optional columns, which a history has only if it needs them."""
 
 OF_TRANSACTIONS = (
@@ -47,6 +48,9 @@ OF_TRANSACTIONS = (
 
 NO_STAMP = -(1 << 63)
 """The placeholder for an operation without a timestamp."""
+
+_SERIAL_DAYS, _MAX_SERIAL_LATENCY = (36_526, 73_051), 60 / 86_400
+"""The years 2000 to 2099 as a spreadsheet counts their days, and a minute."""
 
 _MAX_INT64 = (1 << 63) - 1
 _INTEGER = re.compile(r"\s*[-+]?[0-9]{1,30}\s*")
@@ -60,6 +64,11 @@ def doubt_of_rows(rows: Sequence[int], problem: str) -> Iterator[str]:
     """Yield a doubt if some rows have a problem, with the first of them and their number."""
     if rows:
         yield f"row {rows[0]} ({len(rows)} in all): {problem}"
+
+
+def first_text(*columns: Iterable[Any]) -> str | None:
+    """Return the first cell that is a text and not empty."""
+    return next((cell for cell in chain(*columns) if isinstance(cell, str) and cell), None)
 
 
 def heading(name: object) -> str:
@@ -250,6 +259,8 @@ def times(invoked: Any, completed: Any) -> dict[str, Any]:
     if given["invoked"].dtype.kind in "OU" and len(invoked) and _is_date(next(iter(invoked))):
         return _exact(_dates({"invoked": _listed(invoked), "completed": _listed(completed)}), 1e9)
     if any(it.dtype.kind in "OU" for it in given.values()):
+        if advice := year_first_advice(first := next(iter(invoked), None)):
+            raise HistoryError("row 0: invoked", first, advice)
         invoked, completed = _parse_integers(invoked), _parse_integers(completed)
         given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
     if any(it.dtype.kind in "mM" for it in given.values()):
@@ -266,6 +277,22 @@ def times(invoked: Any, completed: Any) -> dict[str, Any]:
                 name, column, float, "times that are all numbers, or all dates such as 2025-05-01T12:00:00.250"
             )  # names the row
         raise HistoryError("invoked, completed", problem="expected times as numbers") from None
+
+
+def doubt_of_unit(invoked: NDArray[Any], latency: NDArray[Any]) -> str | None:
+    """Return both readings of times that may be the numbers of days in which spreadsheets store dates."""
+    if not len(invoked) or not _SERIAL_DAYS[0] <= invoked.min() <= invoked.max() < _SERIAL_DAYS[1]:
+        return None
+    if not len(known := latency[latency > 0]) or (median := float(np.median(known))) > _MAX_SERIAL_LATENCY:
+        return None
+    # Their dates have whole milliseconds, which only many decimals can show.
+    milliseconds = invoked * 86_400_000.0
+    if np.any(np.round(invoked, 8) != invoked) and np.any(np.abs(milliseconds - np.rint(milliseconds)) > 0.05):
+        return None
+    return (
+        f"the median latency is {median:.3g} s if {invoked[0]} is in seconds, and {median * 86_400:.3g} s if it is a "
+        "spreadsheet's date. Subtract the first time from all, or save them as dates such as 2025-05-01T12:00:00.250"
+    )
 
 
 def _is_date(cell: Any) -> bool:

@@ -124,10 +124,12 @@ def of_table(table: Sequence[tuple[Any, Any]], *, is_typed: bool = False) -> dic
         if len(column) != length:
             raise HistoryError(name, len(column), f"{length} rows, as in the column process")
     given["kind"] = given["kind"].tolist() if isinstance(given["kind"], np.ndarray) else given["kind"]
+    original = dict(given)
     if not is_typed:
         given |= _known_kinds(given)
         given |= _from_text(given)
     doubts = [
+        *_doubts_of_written_words(original, given),
         *_doubts_of_unknown_columns(table, given),
         *tables.doubt_of_rows(_missing(given["process"]), tables.NO_PROCESS),
         *_doubts_of_value(given),
@@ -224,6 +226,19 @@ def _keep_appended_text(given: Mapping[str, Any], found: Mapping[str, list[Any]]
             if type(values.get(given[name][row])) in (int, float):
                 found[name][row] = given[name][row]
     return True
+
+
+def _doubts_of_written_words(texts: Mapping[str, Any], given: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a doubt if a word such as ``NA`` was written, and was converted to no value."""
+    for name in ("argument", "value"):
+        if given.get(name) is texts.get(name):
+            continue
+        words = {text for text in cells.texts_of(texts[name]) or () if cells.may_be_a_word(text)}
+        pairs = enumerate(zip(given["kind"], texts[name], strict=True) if words else ())
+        rows = [row for row, (kind, text) in pairs if text in words and kind in _WRITES | {"enqueue", "push", "add"}]
+        for word in [texts[name][row] for row in rows[:1]]:
+            problem = f"{word!a} may be that text (put quotes inside the cell: '\"{word}\"'), or no value (write null)"
+            yield from tables.doubt_of_rows(rows, problem)
 
 
 def _doubts_of_unknown_columns(table: Sequence[tuple[Any, Any]], given: Mapping[str, Any]) -> Iterator[str]:

@@ -37,6 +37,7 @@ class RunFacts(NamedTuple):
     lacks_writes: bool = False  # whether it is a selection without writes that its operations may have seen
     missing_data: str | None = None  # the operations that are missing, if any; the history cannot be checked then
     doubt: str | None = None  # the reason why its source has two readings, if it has; it cannot be checked then
+    latency_doubt: str | None = None  # the reason why its latencies are not known, although its order is
     is_sharded: bool = False  # whether the keys are in several stores, each of which counts its own fencing tokens
     promise: str | None = None  # the consistency model of the system's fault model
     advice: str = ""  # says what to check instead, if the system does not promise linearizability

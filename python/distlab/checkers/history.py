@@ -19,7 +19,7 @@ from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._exports import batches, exported, reserving
 from .._support._room import fits, require_after_stop
-from ..errors import HistoryError, ParameterError, ParameterTypeError, WarningScope, warn
+from ..errors import HistoryError, ParameterError, ParameterTypeError, WarningScope
 from ..errors._tla import advises_on_tla
 from ..frames import Coded, Columns, data_frame
 from . import _history_assumptions as assumptions
@@ -121,7 +121,8 @@ class History(Savable, WarningScope):
         - ``past``: whether it reads a past snapshot, which ``strict-serializable`` and ``strong-snapshot-isolation`` do
           not check;
         - ``stamp``: the timestamps of transactions in nanoseconds;
-        - ``word``: the original name of each ``kind``, such as ``"get"`` for ``"read"``.
+        - ``word``: the original name of each ``kind``, such as ``"get"`` for ``"read"``;
+        - ``doubt``: the reason why the source has two readings. No verdict is given while a history has this column.
     initial : object
         The value of registers before the first write; you can set it. A read of None always means the initial value.
     spec : str, class or None
@@ -170,7 +171,7 @@ class History(Savable, WarningScope):
         self._native: _core.History | None = None
         self._questions = questions  # marks the rows that are read-only queries to a state machine
         self._past, self._stamps = tables.flags("past", past), tables.timestamps(given.pop("stamp", None))
-        self._facts = RunFacts(initial, spec)
+        self._facts = RunFacts(initial, spec, doubt=tables.first_text(given.pop("doubt", ())))
         self._source = object()
 
     @classmethod
@@ -414,7 +415,9 @@ class History(Savable, WarningScope):
             columns["question"] = np.zeros(len(status), np.bool_) if questions is None else questions
         history = cls({**columns, "status": status, **given}, initial)
         _ = history.native
-        return history._with_facts(doubt=next(chain(doubts, tables.doubts_of_values(columns)), None))
+        return history._with_facts(
+            doubt=history._facts.doubt or tables.first_text(doubts, tables.doubts_of_values(columns))
+        )
 
     @classmethod
     def from_columns(cls, columns: Any, initial: Any = None) -> History:
@@ -564,8 +567,8 @@ class History(Savable, WarningScope):
         A completion repeats the function, the key and the written values of its invocation. A process is a number, a
         keyword or a string, and invokes nothing while it waits, or after an ``:info``. Only the events of ``:nemesis``
         are skipped. As in Jepsen, a failed drain is ignored, and one whose outcome is unknown is refused. So is a
-        check of a log in which an event lacks its ``:value``, or a skipped line may have been an event. A warning
-        counts the events that lack a ``:time``. The rules for events and times also apply to a Jepsen log in JSON.
+        check of a log in which an event lacks its ``:value``, or a skipped line may have been an event. If only some
+        events have a ``:time``, it has no latencies. The rules for events and times also apply to a Jepsen log in JSON.
 
         Examples
         --------
@@ -582,9 +585,9 @@ class History(Savable, WarningScope):
     @classmethod
     def _of_log(cls, native: _core.History, gaps: Sequence[str], initial: Any) -> History:
         untimed = [gap for gap in gaps if "has no :time" in gap]  # the lines give the order, so verdicts stay true
-        warn(UserWarning, "incomplete log", *untimed)
         doubt = next((f"{gap}. Correct or delete such lines" for gap in gaps if gap not in untimed), None)
-        return cls._wrap(native)._keep_initial_mapping(initial)._with_facts(doubt=doubt)
+        history = cls._wrap(native)._keep_initial_mapping(initial)
+        return history._with_facts(doubt=doubt, latency_doubt=tables.first_text(untimed))
 
     @classmethod
     def from_events(cls, events: Iterable[Any], initial: Any = None) -> History:
@@ -670,8 +673,9 @@ class History(Savable, WarningScope):
             if self._has_integer_times():
                 passed = (column["completed_ns"] - column["invoked_ns"]).astype(np.float64)
                 column["latency"] = np.where(np.isnan(column["completed"]), np.nan, passed)
-        if self.initial is not None and "initial" not in column:
-            column["initial"] = [self.initial] * len(column["invoked"])
+        for name, fact in ("initial", self.initial), ("doubt", self._facts.doubt):
+            if fact is not None and name not in column:
+                column[name] = [fact] * len(column["invoked"])
         if self._questions is not None and "question" not in column:
             column["question"] = self._questions
         if self._past is not None and "past" not in column:
@@ -784,6 +788,9 @@ class History(Savable, WarningScope):
         if self._schedule or (self._untimed and (self._untimed[0] != "list" or any(self._untimed[1]))):
             raise HistoryError("history", self, problem="operations without times have no latencies. Give their times")
         facts, columns = self._facts, self.columns
+        of_unit = tables.doubt_of_unit(columns["invoked"], columns["latency"]) if facts.now is None else None
+        if problem := facts.latency_doubt or of_unit:
+            raise HistoryError("history", self, problem=problem)
         if self._requested is not None:
             columns = {**columns, "invoked": self._requested, "latency": columns["completed"] - self._requested}
         latency = Latency(columns["latency"], columns)._as_of(facts.now, facts.changes, facts.warm, facts.begin)
@@ -908,6 +915,7 @@ class History(Savable, WarningScope):
         from .edn import log
 
         expect(PATH, NONE, path=path)
+        self._require_one_reading()  # another checker would give a verdict
         with reserving(_EDN_BYTES * len(self), "exporting the history"):
             return exported([log(self)], path, "exporting the history")
 

@@ -215,7 +215,8 @@ class _Reader:
                 if role == "time" and dates is not None and not _is_date(date := dates[error.row]):
                     failure = self.records.bad_cell("date", places[error.row], date, 'a date such as "2024-05-01"')
                 if role == "cost":
-                    self._give_up_costs(failure)
+                    has_digits = self.count > len(places) or any(re.search(r"\d", str(cell)) for cell in column)
+                    self._give_up_costs(failure, has_costs=has_digits)
                 elif role in self.guessed:
                     self.unreadable.add(role)
                     del self.labels[role]
@@ -511,14 +512,16 @@ class _Reader:
 
     # -- costs --------------------------------------------------------------------------------------------
 
-    def _give_up_costs(self, error: DistlabError) -> None:
-        """Raise an error about the costs, or only warn if the column was found by its name."""
+    def _give_up_costs(self, error: DistlabError, *, has_costs: bool = True) -> None:
+        """Raise an error about the costs. If the column was found by its name, that waits until they are used."""
         if "cost" not in self.auto or self.options.cost_unit is not None:
             raise error from None
         self.costs = None
-        self.warnings["unused column"].append(
-            f"the column {self.names['cost']!r} is not used as costs (cost=None says so): {error}"
-        )
+        problem = f"the column {self.names['cost']!r} is not used as costs (cost=None says so): {error}"
+        if has_costs:
+            self.records.doubt("costs", problem)
+        else:
+            self.warnings["unused column"].append(problem)
 
     def _seconds(self) -> NDArray[np.float64] | None:
         """Return the cost of each row, with the median in place of missing ones."""
@@ -542,7 +545,8 @@ class _Reader:
             return None
         if missing.all() or np.isinf(costs).any():
             problem = "all its values are missing" if missing.all() else "a cost is above 100 years; check cost_unit="
-            self._give_up_costs(ParameterError("costs" if self.is_arrays else "cost", name, "costs", problem))
+            error = ParameterError("costs" if self.is_arrays else "cost", name, "costs", problem)
+            self._give_up_costs(error, has_costs=not missing.all())
             return None
         if filled := fill_missing(costs, repr(name), "cost"):
             self.warnings["filled values"].append(f"{self.records.name}: {filled}")

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._core import Cells, nanoseconds
+from .._support._cell_values import year_first_advice
 from ..errors import DistlabError, ParameterError
 from .records import Column
 
@@ -124,7 +125,10 @@ class TimeColumn:
         is_far = first > max(UNITS["h"] // units.SECOND, 10 * (last - first)) and not is_unix
         if form == "number" and unit is None and origin is None and is_far and isinstance(low[1], str):
             # These may be readings of a clock, or the day numbers in which spreadsheets store dates.
-            allowed = 'seconds after the start; pass origin="first" to begin at this row, or origin=0 to wait for it'
+            allowed = (
+                'seconds after the start; pass origin="first" to begin at this row, or origin=0 to wait for it. '
+                "If these are a spreadsheet's dates, which count days, save them as in 2024-05-01 12:00:00"
+            )
             raise self._fail(*low, allowed)
         zero = _zero(origin, form, scale, first, is_unix)
         if first < zero:
@@ -258,6 +262,8 @@ def _read(cells: Sequence[Any] | NDArray[Any]) -> tuple[NDArray[Any], str]:
         return _dates(Cells(cell.isoformat() if isinstance(cell, date) else str(cell) for cell in cells))
     if isinstance(first, time) or (isinstance(first, str) and _CLOCK.fullmatch(first)):
         return _times_of_day(cells), "time of day"
+    if advice := year_first_advice(first):
+        raise BadCell(0, advice)
     try:
         return _durations(cells, units.SECOND), "duration"
     except BadCell:

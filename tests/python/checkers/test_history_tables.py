@@ -4,6 +4,7 @@ import gzip
 import io
 import pickle
 
+import numpy as np
 import pandas as pd
 import polars as pl
 import pytest
@@ -185,3 +186,43 @@ def test_operations_without_times_have_no_latencies():
     for history in dl.History.parse("A: W(x)1"), dl.History.from_ops([("a", "write", "x", 1)]):
         with pytest.raises(dl.HistoryError, match="without times"):
             _ = history.latency
+
+
+@pytest.mark.parametrize("way", [way for way in ROUND_TRIPS if way != "DataFrame"])  # which lists the operations
+def test_no_export_gives_a_verdict_to_a_history_with_two_readings(way):
+    history = dl.History.from_csv(STALE.replace(HEAD, HEAD.replace("result", "returned")))
+    with pytest.raises(dl.HistoryError, match="'returned' may be the result"):
+        ROUND_TRIPS[way](history).check()
+
+
+@pytest.mark.parametrize("word", ["NA", "none", "n/a"])
+def test_a_written_word_for_no_value_may_be_text(word):
+    text = HEAD + f"bob,read,x,,{word},0,1\nann,write,x,{word},ok,2,3\nann,write,x,1,ok,4,5\n"
+    with pytest.raises(dl.HistoryError, match=f"row 1 .*'{word}' may be that text"):
+        dl.History.from_csv(text).check()
+    assert not dl.History.from_csv(text.replace(word, f'"""{word}"""')).check().ok
+    assert dl.History.from_csv(text.replace(word, "null")).check().ok
+    assert dl.History.from_csv(FRESH.replace(",,", f",{word},")).check().ok
+
+
+@pytest.mark.parametrize("digits", [6, 10])
+def test_the_dates_of_a_spreadsheet_give_a_verdict_but_no_latencies(digits):
+    rows = [row.split(",") for row in STALE.splitlines()[1:]]
+    serial = [[*row[:5], *(f"{45_778.5 + int(time) / 86_400:.{digits}f}" for time in row[5:])] for row in rows]
+    history = dl.History.from_csv(HEAD + "\n".join(map(",".join, serial)))
+    assert history.check().ok is False
+    with pytest.raises(dl.HistoryError, match="if it is a spreadsheet's date"):
+        history.latency.mean()
+
+
+def test_the_readings_of_a_monotonic_clock_are_no_dates():
+    times = 45_778.123456789 + 1.23457e-5 * np.arange(8)
+    history = dl.History.from_ops([("p", "write", "x", 1, None, "ok", *pair) for pair in times.reshape(4, 2)])
+    assert history.latency.max() == pytest.approx(1.23457e-5)
+
+
+def test_a_date_with_the_year_last_is_refused_with_both_readings():
+    with pytest.raises(dl.HistoryError, match="2025-05-01 or 2025-01-05"):
+        dl.History.from_csv(HEAD + "ann,write,x,1,ok,01/05/2025 12:00:00,01/05/2025 12:00:01")
+    with pytest.raises(dl.ParameterError, match="year first, such as 2025-05-13, got"):
+        dl.RequestTrace.read(io.StringIO("time,key\n13.05.2025 12:00:00,a\n"))

@@ -39,8 +39,9 @@ def readers(field, lines):
 def test_an_event_that_lacks_a_field_is_reported(field, lines, problem):
     for read in readers(field, lines):
         if field == "time":
-            with pytest.warns(UserWarning, match=problem):
-                assert read().check().ok
+            assert read().check().ok
+            with pytest.raises(dl.HistoryError, match=problem):
+                read().latency.mean()
         else:
             with pytest.raises(dl.HistoryError, match=problem):
                 read().check()

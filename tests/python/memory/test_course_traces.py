@@ -164,6 +164,14 @@ def test_two_readings_are_refused_with_the_option_that_chooses(text, parameter, 
     assert first not in others
 
 
+@pytest.mark.parametrize("start", ["12\n", "3\n12\n"])
+def test_a_leading_number_of_references_is_no_page(start):
+    text = start + lines([7, 0, 1, 2, 0, 3, 0, 4, 2, 3, 0, 3])
+    with pytest.raises(dl.ParameterError, match="12 can be a page .* or the number of the references"):
+        read(text)
+    assert len(read(text, unit="pages")) == 12 + start.count("\n") and len(read("7 0 1 2 0 3 0 4")) == 8
+
+
 def test_ordinary_decimal_addresses_are_not_doubted():
     for addresses in (
         generators.uniform(1000, pages=65_536),

@@ -292,21 +292,30 @@ def test_a_missing_cost_is_the_median():
         (("12.5", "250.1"), "cost_unit: the unit of 'duration' is not known"),
         (("0.1", "long"), r"line 3, column 2 \(duration\): expected a number that is 0 or more"),
         (("0.1", "-0.5"), "line 3, column 2"),
-        (("-", ""), "all its values are missing"),
+        (("0.1", '"1.250,75"'), "line 3, column 2"),
     ],
 )
-def test_doubtful_costs_are_an_error_if_asked_for_and_otherwise_a_warning(cells, message):
+def test_doubtful_costs_are_refused_when_they_are_asked_for_or_used(cells, message):
     content = "time,duration\n1,{}\n2,{}\n".format(*cells)
-    with pytest.warns(RuntimeWarning, match=f"'duration' is not used as costs.*{message}"):
-        assert read(content).costs is None
+    assert read(content).times.tolist() == [1, 2]
+    with pytest.raises(dl.ParameterError, match=f"'duration' is not used as costs.*{message}"):
+        dl.LoadBalancer(2).workload(trace=read(content))
     with pytest.raises(dl.ParameterError, match=message):
         read(content, cost="duration")
     assert read(content, cost=None) == dl.RequestTrace([1, 2])
 
 
 def test_mixed_decimal_separators_spoil_only_the_costs():
-    with pytest.warns(RuntimeWarning, match="not used as costs.* line 3, .* decimal comma"):
-        assert read("time;work_ms\n1;0,5\n2;1.250\n") == dl.RequestTrace([1, 2])
+    trace = read("time;work_ms\n1;0,5\n2;1.250\n")
+    assert trace.times.tolist() == [1, 2]
+    with pytest.raises(dl.ParameterError, match="not used as costs.* line 3, .* decimal comma"):
+        _ = trace.costs
+
+
+@pytest.mark.parametrize("cells", [("-", ""), ("home", "office")])
+def test_a_column_without_numbers_has_no_costs(cells):
+    with pytest.warns(RuntimeWarning, match="'work' is not used as costs"):
+        assert read("time,work\n1,{}\n2,{}\n".format(*cells)).costs is None
 
 
 def test_a_system_without_costs_ignores_them():
@@ -504,7 +513,7 @@ def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(famil
             warnings.filterwarnings("ignore", "[a-z ]+: the ", RuntimeWarning)
             try:
                 trace = read(bytes(damaged))
-                times, costs = trace.times, trace.costs
+                times, costs = trace.times, None if "costs" in trace._doubts else trace.costs
             except dl.ParameterError:
                 refused += 1
                 continue

@@ -114,7 +114,7 @@ def test_columns_are_chosen_by_name_or_position():
         ("time\n1\n-1\n", ", line 3, .* not before the origin"),
         ("time\n17145648000\n", ', line 2, .* pass unit="ms"'),
         ("time\n1\n1e30\n", ", line 3, .* at most 100 years"),
-        ("time\n01/02/2024 12:00\n", ", line 2, .* ISO 8601"),
+        ("time\n01/02/2024 12:00\n", ", line 2, .* 2024-02-01 or 2024-01-02"),
         ("time\n2024-05-01T12:00Z\n2024-05-01T12:01\n", ", line 3, .* with a time zone"),
         ("time\n23:59:59\n00:00:01\n", ", line 3, .* midnight"),
         ("time;key\n0,5;a\n1.234;b\n", ", line 3, .* decimal comma"),

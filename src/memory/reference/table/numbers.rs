@@ -94,6 +94,9 @@ impl Numbers {
         let counting = counting.ok_or_else(|| values.doubt(&texts, bits))?;
         let page_shift = (counting == Counting::Pages).then_some(bits);
         let is_inferred = page_shift.is_some() && stated.is_none();
+        if is_inferred && head.header.is_none() {
+            values.refuse_leading_count()?;
+        }
         let max_value = u64::MAX >> page_shift.unwrap_or(0);
         let max_value = if is_inferred { max_value.min((1 << bits) - 1) } else { max_value };
         Ok(Self { base, page_shift, max_value, is_inferred, has_prefixes })
@@ -271,6 +274,22 @@ impl Values {
         let is_local = self.all.len() >= SHORT_FILE_ROWS && 10 * stays >= self.all.len();
         let is_doubtful = self.distinct.len() >= 3 && self.may_be_pages() && (self.max() < 64 || is_local);
         (!is_doubtful).then_some(Counting::Bytes)
+    }
+
+    /// Refuses a first or second value that is the number of the values after it, and exceeds them all. Some
+    /// courses put it there, after the number of frames. The start of the textbooks' string, 7 0 1 2 0 3 0 4, is short.
+    fn refuse_leading_count(&self) -> Result<(), TraceError> {
+        for (at, &value) in self.all.iter().enumerate().take(2) {
+            let rest = &self.all[at + 1..];
+            if value >= 10 && value == rest.len() as u64 && rest.iter().all(|page| *page < value) {
+                let problem = format!(
+                    "{value} can be a page (unit=\"pages\"), or the number of the references after it (remove it, \
+                     and what is before it)"
+                );
+                return Err(TraceError::doubt("unit", problem));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the error that shows the first values as pages and as addresses.
