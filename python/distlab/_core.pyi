@@ -2631,12 +2631,7 @@ class LogParser:
     def json(paths: Sequence[Sequence[str]]) -> LogParser: ...
     @staticmethod
     def csv(
-        delimiter: str,
-        columns: Sequence[int],
-        widths: tuple[int, int],
-        starts_with_time: bool,
-        time: int,
-        is_w3c: bool,
+        delimiter: str, columns: Sequence[int], widths: tuple[int, int], starts_with_time: bool, time: int, is_w3c: bool,
         header: Sequence[str],
     ) -> LogParser: ...
     def parse(

@@ -229,3 +229,11 @@ def row(op: Any, location: object) -> dict[str, Any]:
     if doubt:
         full["doubt"] = doubt
     return full
+
+
+def is_nil_unknown(nil: Any) -> bool:
+    """Validate the option ``nil``, and return whether a read of nil has an unknown result."""
+    nil = units.canonical(nil, ("nothing", "unknown"))
+    if nil not in ("nothing", "unknown"):
+        raise HistoryError("nil", nil, '"nothing" or "unknown"')
+    return bool(nil == "unknown")

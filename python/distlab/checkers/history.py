@@ -580,7 +580,7 @@ class History(Savable, WarningScope):
         """
         expect(FLAG, NONE, keyed=keyed)
         text = texts.without_colors(texts.text(source, "{[(;#:^", encoding))
-        return cls._of_log(*_core.History.from_edn(text, initial, _is_unknown(nil), keyed), initial)
+        return cls._of_log(*_core.History.from_edn(text, initial, texts.is_nil_unknown(nil), keyed), initial)
 
     @classmethod
     def _of_log(cls, native: _core.History, gaps: Sequence[str], initial: Any) -> History:
@@ -647,7 +647,7 @@ class History(Savable, WarningScope):
         first = next(found, None)
         if first is None:
             return cls._from_rows([], initial)
-        found, unknown = chain([first], found), _is_unknown(nil)
+        found, unknown = chain([first], found), texts.is_nil_unknown(nil)
         if "type" in first[1] and "kind" not in first[1]:
             events = ((location.at, event) for location, event in found)
             return cls._of_log(*_core.History.from_log(text, events, initial, unknown, keyed), initial)
@@ -991,10 +991,3 @@ def _importable(spec: str | type | None) -> str | type | None:
     except (pickle.PicklingError, AttributeError, TypeError):
         return None
     return spec
-
-
-def _is_unknown(nil: Any) -> bool:
-    nil = units.canonical(nil, ("nothing", "unknown"))
-    if nil not in ("nothing", "unknown"):
-        raise HistoryError("nil", nil, '"nothing" or "unknown"')
-    return bool(nil == "unknown")
