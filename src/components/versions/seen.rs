@@ -359,6 +359,11 @@ impl DotSet {
         all
     }
 
+    /// Returns the number of its actors or, unless it is a trie, of its runs.
+    pub(super) fn entries(&self) -> usize {
+        self.trie.as_ref().map_or(self.older().len(), |trie| trie.actors().len())
+    }
+
     fn is_empty(&self) -> bool {
         self.older.is_none() && self.tail.is_none() && self.trie.is_none()
     }

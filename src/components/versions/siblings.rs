@@ -317,8 +317,11 @@ impl Siblings {
 
 /// Returns the `versions` that none of the `rivals` replaces. The rivals must be sorted by name.
 fn survivors<'a>(versions: &[&'a Arc<Version>], rivals: &[&Arc<Version>]) -> Versions<'a> {
+    // One client with many writes in flight is blind by definition, but that rules out none of its versions.
+    let has_clients =
+        rivals.first().map(|rival| client_of(rival)) != rivals.last().map(|rival| client_of(rival));
     let (blind, mut informed): (Versions<'_>, Versions<'_>) =
-        rivals.iter().copied().partition(|rival| rival.blind_writer().is_some());
+        rivals.iter().copied().partition(|rival| has_clients && rival.blind_writer().is_some());
     let replaceable = replaceable_by(&informed, versions.len());
     let mut is_replaced = |version: &Version| {
         // A blind writer replaces no request of another client.
@@ -347,8 +350,12 @@ fn survivors<'a>(versions: &[&'a Arc<Version>], rivals: &[&Arc<Version>]) -> Ver
 fn replaceable_by(rivals: &[&Arc<Version>], versions: usize) -> Option<DotSet> {
     const MIN_VERSIONS: usize = 16;
     const MIN_RIVALS: usize = 4;
-    let is_dotted = |rival: &&Arc<Version>| matches!(rival.stamp, Stamp::Seen);
-    (versions >= MIN_VERSIONS && rivals.len() >= MIN_RIVALS && rivals.iter().all(is_dotted)).then(|| {
+    /// The entries of a history that are joined in the time of one lookup.
+    const ENTRIES_PER_LOOKUP: usize = 2;
+    let is_short = |rival: &&Arc<Version>| {
+        matches!(rival.stamp, Stamp::Seen) && rival.seen.entries() <= ENTRIES_PER_LOOKUP * versions
+    };
+    (versions >= MIN_VERSIONS && rivals.len() >= MIN_RIVALS && rivals.iter().all(is_short)).then(|| {
         // A rival also replaces another copy of its own request.
         DotSet::union(rivals.iter().map(|rival| &rival.seen), rivals.iter().filter_map(|rival| rival.request))
     })

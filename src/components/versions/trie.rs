@@ -197,7 +197,7 @@ impl Trie {
     }
 
     /// Returns the actors that have a dot in the set, in order.
-    pub fn actors(&self) -> impl Iterator<Item = Actor> {
+    pub fn actors(&self) -> impl ExactSizeIterator<Item = Actor> {
         self.0.iter().map(|it| it.actor)
     }
 
