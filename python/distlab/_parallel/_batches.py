@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import operator
 import pickle
 import pkgutil
@@ -19,9 +20,10 @@ from typing import Any, NamedTuple, Self
 from .._core import __version__
 from .._support import _hash_seed
 from .._support._process import cores
-from ..errors import ParameterError, WarningScope, warn
+from ..errors import DistlabError, ParameterError, WarningScope, warn
 from ..errors._warn import KeptWarnings, Notice, stop_if_warned
 from . import _executors
+from ._adapters import Engines, Jobs, lost, submitted
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import Declined, WorkerDied, Workers, this_worker
 
@@ -29,6 +31,9 @@ MAX_BATCH = 4_096
 
 OVERRUN = 5
 """A batch that has taken this many times its target duration returns, and its remaining runs are submitted again."""
+
+JOB_PIECES = 8
+"""The number of parts in which the runs of a dead job are submitted again, since a job for each would flood a queue."""
 
 POLL_SECONDS = 0.5
 """Interval between counts of the workers. It also bounds each wait, which Ctrl+C does not interrupt on some systems."""
@@ -54,6 +59,13 @@ LOCAL = Pace(0.1, 2)
 
 ELASTIC = Pace(1.0, 8)
 """A Dask scheduler takes about 1,000 tasks per second, and ``adapt()`` adds workers only for a backlog above 5 s."""
+
+
+def _pace_of(executor: Any, seconds_left: float) -> Pace:
+    """Return the pace for an executor. A job that overruns takes at most half of its own time, or of that left."""
+    if isinstance(executor, Jobs):
+        return Pace(min(executor.seconds, seconds_left) / 10, 1)
+    return ELASTIC if _executors.is_elastic(executor) else LOCAL
 
 
 class Work:
@@ -104,6 +116,15 @@ class Done(NamedTuple):
     warnings: Sequence[Notice] = ()
 
 
+class _Flight(NamedTuple):
+    """A batch that has been submitted. ``is_repeat`` says that a worker has died with these runs before."""
+
+    runs: range
+    executor: Any
+    payload: Any
+    is_repeat: bool
+
+
 class OtherHashSeed(Exception):
     """A worker has run hosts, but its hash seed is not that of the process that started the experiment."""
 
@@ -117,10 +138,20 @@ class _Task:
         self.hash_key, self.version = _hash_seed.key(), __version__
 
 
-def run_batch(task: _Task) -> tuple[int, Any, float, list[Notice]] | str:
-    """Execute a batch. Return the number of runs made, their result, their duration in seconds, and their warnings."""
+def run_batch(task: _Task) -> tuple[int, Any, float, list[Notice]] | Exception | str:
+    """Execute a batch. Return the number of runs made, their result, their duration in seconds, and their warnings.
+
+    The package's own exceptions are returned, since submitit and ipyparallel keep only the text of a raised one.
+    """
     if task.version != __version__:  # an executor has sent code that `_guarded` cannot pickle
         return __version__
+    try:
+        return _execute(task)
+    except (NotLoaded, OtherHashSeed, DistlabError) as error:
+        return error
+
+
+def _execute(task: _Task) -> tuple[int, Any, float, list[Notice]]:
     with KeptWarnings() as kept:
         is_pickled = isinstance(task.shared, bytes)
         shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
@@ -142,7 +173,7 @@ def _guarded(task: _Task) -> Callable[[], Any]:
 class Batches(WarningScope):
     """The runs of an experiment on an executor. Iteration yields lists of the batches that have completed."""
 
-    def __init__(self, work: Work, seeds: range, executor: Any) -> None:
+    def __init__(self, work: Work, seeds: range, executor: Any, seconds_left: float) -> None:
         own = work.workers() if executor is None else None
         self._executor = executor = own or executor
         self._is_default, self._is_forked = executor is None, isinstance(own, Workers) and own.inherited is not None
@@ -151,15 +182,16 @@ class Batches(WarningScope):
         self._work, self._shared = work, shared
         self._own = [own] if own else []  # the executors that were started here
         self._waiting = [seeds]  # in descending order
+        self._count = count
         self._left = count  # the number of runs in `_waiting`
-        self._singles: deque[range] = deque()  # runs of a batch whose worker died, to be submitted one by one
+        self._repeats: deque[range] = deque()  # the parts of batches whose worker died
         self._suspects: deque[range] = deque()  # runs that were lost together with others, to be submitted alone
         self._alone: Future[Any] | None = None
-        self._in_flight: dict[Future[Any], tuple[range, Any, Any]] = {}  # the runs, the executor and the payload
+        self._in_flight: dict[Future[Any], _Flight] = {}
         self._ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
         self._size, self._workers, self._counted_at = 1, 1, 0.0
         self._staffed_at: float = time.monotonic()  # the last time with a worker
-        self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
+        self._pace = _pace_of(executor, seconds_left)
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
         is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked
         self._sent: Any = shared if is_local else next(self._payloads, shared)
@@ -174,7 +206,7 @@ class Batches(WarningScope):
 
     def __exit__(self, kind: object, *_: object) -> None:
         try:
-            self._work.cancel({runs.start: future for future, (runs, _, _) in self._in_flight.items()})
+            self._work.cancel({flight.runs.start: future for future, flight in self._in_flight.items()})
         finally:
             for future in self._in_flight:
                 future.cancel()
@@ -182,7 +214,7 @@ class Batches(WarningScope):
                 executor.shutdown(wait=kind is None and not self._in_flight, cancel_futures=True)
 
     def __iter__(self) -> Iterator[list[Done]]:
-        while self._waiting or self._singles or self._suspects or self._in_flight:
+        while self._waiting or self._repeats or self._suspects or self._in_flight:
             self._fill()
             try:
                 futures = [self._ready.get(timeout=POLL_SECONDS)]
@@ -213,7 +245,7 @@ class Batches(WarningScope):
                 yield completed
             if isinstance(error, BrokenExecutor) or not (has_results or completed):
                 raise
-            raise _executors.lost(f"{type(error).__name__}: {error}") from error
+            raise lost(f"{type(error).__name__}: {error}") from error
 
     def _finish_running(self) -> None:
         """Cancel the batches that have not begun, and wait for the others."""
@@ -226,12 +258,12 @@ class Batches(WarningScope):
     def unread(self) -> list[Done]:
         """Return the batches that have completed but may not have been processed, after an exception."""
         return [
-            self._done(runs[: future.result()[0]], future.result()[1])
-            for future, (runs, _, _) in self._in_flight.items()
+            self._done(flight.runs[: future.result()[0]], future.result()[1])
+            for future, flight in self._in_flight.items()
             if future.done()
             and not future.cancelled()
             and future.exception() is None
-            and not isinstance(future.result(), str)
+            and isinstance(future.result(), tuple)
         ]
 
     def _done(self, runs: range, result: Any) -> Done:
@@ -239,8 +271,8 @@ class Batches(WarningScope):
 
     def _fail_forgotten(self) -> None:
         """Fail the tasks of a broken pool. Before Python 3.12, a submit while it breaks can leave some pending."""
-        for future, (_, executor, _) in self._in_flight.items():
-            if _executors.is_broken(executor):
+        for future, flight in self._in_flight.items():
+            if _executors.is_broken(flight.executor):
                 with suppress(InvalidStateError):
                     future.set_exception(BrokenExecutor("the pool is broken"))
 
@@ -256,10 +288,13 @@ class Batches(WarningScope):
             self._alone = self._submit(self._suspects.popleft())
         if self._suspects or self._alone in self._in_flight:
             return
-        while (self._singles or self._waiting) and len(self._in_flight) < self._capacity():
+        while (self._repeats or self._waiting) and len(self._in_flight) < self._capacity():
             if self._in_flight and not self._work.may_begin():
                 return
-            self._submit(self._singles.popleft() if self._singles else self._next_batch())
+            if self._repeats:
+                self._submit(self._repeats.popleft(), is_repeat=True)
+            else:
+                self._submit(self._next_batch())
 
     def _count_workers(self) -> None:
         """Count the workers. Warn once if there has long been none, since Dask keeps tasks until one joins."""
@@ -282,7 +317,11 @@ class Batches(WarningScope):
         return self._workers * (self._pace.depth if has_queue and self._work.is_queued else 1)
 
     def _next_batch(self) -> range:
-        size = max(1, min(self._size, self._left // self._capacity()))  # smaller at the end, to balance the load
+        if isinstance(self._executor, Jobs):  # each waits in a queue, so there should be few
+            share = math.ceil(self._count / self._capacity())
+        else:
+            share = self._left // self._capacity()  # smaller at the end, to balance the load
+        size = max(1, min(self._size, share))
         runs = self._waiting.pop()
         if runs[size:]:
             self._waiting.append(runs[size:])
@@ -294,14 +333,14 @@ class Batches(WarningScope):
             insort(self._waiting, runs, key=lambda waiting: -waiting.start)
             self._left += len(runs)
 
-    def _submit(self, runs: range) -> Future[Any]:
+    def _submit(self, runs: range, *, is_repeat: bool = False) -> Future[Any]:
         part = self._work.part(runs) if self._sent is self._shared else pickle.dumps(self._work.part(runs))
         task = _Task(self._work, self._sent, part, OVERRUN * self._pace.seconds)
         call = (operator.call, _guarded(task)) if isinstance(self._sent, bytes) else (run_batch, task)
         try:
             if self._work.is_speculative and self._sent is self._work.shared:
                 raise Declined(NOT_SENT)
-            future: Future[Any] = self._executor.submit(*call)
+            future = submitted(self._executor, *call)
         except Exception as error:
             if self._work.is_speculative:
                 (future := Future()).set_exception(error)
@@ -309,7 +348,7 @@ class Batches(WarningScope):
                 future = self._executor.submit(*call)
             else:
                 raise
-        self._in_flight[future] = runs, self._executor, self._sent
+        self._in_flight[future] = _Flight(runs, self._executor, self._sent, is_repeat)
         future.add_done_callback(self._ready.put)
         return future
 
@@ -323,9 +362,9 @@ class Batches(WarningScope):
 
     def _settle(self, future: Future[Any]) -> Done | None:
         """Return the result of a completed batch, and queue those of its runs that must be submitted again."""
-        runs, executor, sent = self._in_flight[future]
+        runs, _, sent, _ = self._in_flight[future]
         if future.cancelled():
-            raise _executors.lost("its tasks were cancelled")
+            raise lost("its tasks were cancelled")
         try:
             count, result, seconds, notices = self._result(future)
         except Declined as error:
@@ -347,28 +386,42 @@ class Batches(WarningScope):
                 if self._work.is_speculative:
                     return self._done(runs, Declined(f"workers failed: {error!a}"))
                 raise
-            if len(runs) == 1 and (executor in self._own or future is self._alone):
-                text = str(error) if isinstance(error, WorkerDied) else f"{type(error).__name__}: {error}"
-                return self._done(runs, WorkerDied(text))
-            if executor is self._executor and isinstance(error, BrokenExecutor):
-                self._replace()
-            is_suspect = len(runs) == 1 and self._executor not in self._own
-            (self._suspects if is_suspect else self._singles).extend(range(it, it + 1) for it in runs)
-            return None
+            return self._settle_death(future, error)
         self._put_back(runs[count:])
         fitting = int(count * self._pace.seconds / max(seconds, 1e-6))
-        self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH)) if self._work.is_batched else 1
+        grown = fitting if isinstance(self._executor, Jobs) else min(fitting, 4 * self._size)
+        self._size = max(1, min(grown, MAX_BATCH)) if self._work.is_batched else 1
         return self._done(runs[:count], result)._replace(warnings=notices)
 
+    def _settle_death(self, future: Future[Any], error: Exception) -> Done | None:
+        """Blame the run of a batch whose worker has died if it must be the cause. Otherwise queue its runs again."""
+        runs, executor, _, is_repeat = self._in_flight[future]
+        if isinstance(executor, Jobs):
+            executor.require_working()
+        # A job or an engine has one task at a time, but may also end with its machine.
+        is_separate = isinstance(executor, Engines | Jobs)
+        if len(runs) == 1 and (executor in self._own or future is self._alone or (is_separate and is_repeat)):
+            text = str(error) if isinstance(error, WorkerDied) else f"{type(error).__name__}: {error}"
+            return self._done(runs, WorkerDied(text))
+        if executor is self._executor and isinstance(error, BrokenExecutor):
+            self._replace()
+        if len(runs) == 1 and not is_separate and self._executor not in self._own:
+            self._suspects.append(runs)
+        else:
+            size = math.ceil(len(runs) / JOB_PIECES) if isinstance(executor, Jobs) else 1
+            self._repeats.extend(runs[start : start + size] for start in range(0, len(runs), size))
+        return None
+
     def _result(self, future: Future[Any]) -> Any:
-        """Return what :func:`run_batch` has returned. Refuse a worker with another version of distlab."""
-        if not isinstance(result := future.result(), str):
+        """Return what :func:`run_batch` has returned, or raise it. Refuse a worker with another version of distlab."""
+        result = future.result()
+        if isinstance(result, Exception):
+            raise result
+        if not isinstance(result, str):
             return result
-        fix = "restart Python" if self._executor in self._own else "install the same version everywhere"
-        problem = (
-            f"a worker has distlab {result}, and this process {__version__}. A seed may give another run there: {fix}"
-        )
-        raise ParameterError("executor", self._executor, "workers with this version of distlab", problem)
+        if self._executor in self._own:
+            raise _executors.other_version(result, self._executor, "restart Python")
+        raise _executors.other_version(result, self._executor)
 
     def _stay_in_process(self) -> None:
         """Continue in this process, since runs of hosts with another hash seed may not repeat here."""
@@ -378,7 +431,7 @@ class Batches(WarningScope):
                 "than this process. Start both with the same PYTHONHASHSEED"
             )
             warn(RuntimeWarning, "unused executor", text)
-        self._sent = self._shared
+        self._sent, self._pace = self._shared, LOCAL
         self._start(ThreadPoolExecutor(1))
 
     def _change_payload(self, error: NotLoaded) -> None:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from concurrent import futures  # loads multiprocessing only when its process pool is first named
 from concurrent.futures import BrokenExecutor, Executor, Future
 from functools import partial
 from typing import Any
 
+from .._core import __version__
 from .._support._process import cores
-from ..errors import ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError
+from ._adapters import Engines, Jobs, is_instance, lost
 from ._workers import WorkerDied
 
 
@@ -20,9 +21,29 @@ def checked(executor: Any) -> Any:
         raise ParameterTypeError("executor", executor, f"an instance, such as {executor.__name__}(), and not a class")
     if hasattr(executor, "get_executor"):  # a Dask client
         return executor.get_executor()
+    if is_instance(executor, "concurrent.futures.interpreter", "InterpreterPoolExecutor"):
+        problem = "an InterpreterPoolExecutor cannot load native modules such as distlab's: use a ProcessPoolExecutor"
+        raise ParameterError("executor", executor, "an executor with threads or processes", problem)
+    if is_instance(executor, "submitit", "Executor"):
+        return Jobs(executor)
+    if is_instance(executor, "ipyparallel", "Client"):
+        return Engines(executor.load_balanced_view())
+    if is_instance(executor, "ipyparallel.client.view", "ViewExecutor"):
+        return Engines(executor.view)
+    if is_instance(executor, "ipyparallel.client.view", "View"):
+        return Engines(executor)
     if executor is not None and not callable(getattr(executor, "submit", None)):
-        raise ParameterTypeError("executor", executor, "an executor with a submit() method, as in concurrent.futures")
+        allowed = "an executor with a submit() method, as in concurrent.futures, or a client of Dask or ipyparallel"
+        raise ParameterTypeError("executor", executor, allowed)
     return executor
+
+
+def other_version(version: str, executor: Any, fix: str = "install the same version everywhere") -> ParameterError:
+    """Return the error that refuses a worker with another version of distlab."""
+    problem = (
+        f"a worker has distlab {version}, and this process {__version__}. A seed may give another run there: {fix}"
+    )
+    return ParameterError("executor", executor, "workers with this version of distlab", problem)
 
 
 def is_elastic(executor: Any) -> bool:
@@ -31,7 +52,9 @@ def is_elastic(executor: Any) -> bool:
 
 
 def worker_count(executor: Any) -> int:
-    """Return the current number of workers of an executor, or an estimate. Only an elastic one can have none."""
+    """Return the current number of workers of an executor, or an estimate. Only a cluster can have none."""
+    if isinstance(executor, Engines):
+        return executor.count()
     if is_elastic(executor):
         from asyncio import CancelledError  # Dask has imported it. It is no `Exception`.
 
@@ -52,13 +75,9 @@ def is_prepared(executor: Any) -> bool:
 
 
 def is_death(error: BaseException | None) -> bool:
-    """Return whether the exception of a task says that a worker died. Dask calls that ``KilledWorker``."""
-    return isinstance(error, WorkerDied | BrokenExecutor) or type(error).__name__ == "KilledWorker"
-
-
-def lost(reason: str) -> BrokenExecutor:
-    """Return the error of the runs that an executor will never make."""
-    return BrokenExecutor(f"the executor was lost before all runs had finished ({reason})")
+    """Return whether the exception of a task says that a worker died, in the words of Dask and ipyparallel too."""
+    name = getattr(error, "ename", type(error).__name__)  # ipyparallel wraps all exceptions in one class
+    return isinstance(error, WorkerDied | BrokenExecutor) or name in ("KilledWorker", "EngineError")
 
 
 def is_broken(executor: Any) -> bool:
@@ -68,14 +87,15 @@ def is_broken(executor: Any) -> bool:
 
 def replacement(broken: Any) -> SeparatePools | None:
     """Return an executor with the settings of a broken process pool, or None if they are not known."""
-    loky = sys.modules.get("loky.process_executor")
+    # joblib has its own copy of loky.
+    loky = next((kind for kind in type(broken).__mro__ if kind.__module__.endswith("loky.process_executor")), None)
     make: Callable[..., Executor]
     if isinstance(broken, futures.ProcessPoolExecutor):
         tasks = getattr(broken, "_max_tasks_per_child", None)
         context = getattr(broken, "_mp_context", None)
         make = partial(futures.ProcessPoolExecutor, mp_context=context, max_tasks_per_child=tasks)
-    elif loky is not None and isinstance(broken, loky.ProcessPoolExecutor):
-        make = partial(loky.ProcessPoolExecutor, context=broken._context, env=broken._env)
+    elif loky is not None:
+        make = partial(loky, context=broken._context, env=broken._env)
     else:
         return None
     set_up = {"initializer": getattr(broken, "_initializer", None), "initargs": getattr(broken, "_initargs", ())}

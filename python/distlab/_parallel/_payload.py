@@ -156,9 +156,13 @@ def _dumps(
 ) -> bytes:
     """Pickle with cloudpickle. ``is_by_name`` sees each object first, and may leave it to the standard pickler."""
     sources: dict[str, list[str]] = {}
+    python = None  # the interpreter whose bytecode is in the pickle
 
     def reducer_override(self: Any, thing: Any) -> Any:
+        nonlocal python
         visit(thing)
+        if isinstance(thing, CodeType):
+            python = sys.implementation.cache_tag
         if isinstance(thing, CodeType) and thing.co_filename != "<string>":
             sources[thing.co_filename] = linecache.getlines(thing.co_filename)
             return marshal.loads, (marshal.dumps(thing),)  # cloudpickle may drop the name of the file
@@ -166,20 +170,22 @@ def _dumps(
 
     file = io.BytesIO()
     type("Pickler", (cloudpickle.CloudPickler,), {"reducer_override": reducer_override})(file).dump(value)
-    return pickle.dumps(_WithSources(sources, file.getvalue()))
+    return pickle.dumps(_WithSources(sources, file.getvalue(), python))
 
 
 class _WithSources:
     """A pickle with the source text of its code, which a worker needs to derive the names of a job's functions."""
 
-    def __init__(self, sources: dict[str, list[str]], pickled: bytes) -> None:
-        self._parts = sources, pickled
+    def __init__(self, sources: dict[str, list[str]], pickled: bytes, python: str | None) -> None:
+        self._parts = sources, pickled, python
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _with_sources, self._parts
 
 
-def _with_sources(sources: dict[str, list[str]], pickled: bytes) -> Any:
+def _with_sources(sources: dict[str, list[str]], pickled: bytes, python: str | None = None) -> Any:
+    if python not in (None, sys.implementation.cache_tag):  # foreign bytecode may crash, or compute something else
+        raise pickle.UnpicklingError(f"it was compiled by {python}, and the worker has {sys.implementation.cache_tag}")
     for name, lines in sources.items():
         if lines and not os.path.isfile(name):  # a notebook's cell, or a file of another machine
             linecache.cache[name] = (sum(map(len, lines)), None, lines, name)

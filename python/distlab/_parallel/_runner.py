@@ -125,7 +125,7 @@ class Runner:
         if executor is HERE or not self.remaining or cannot_run(executor):
             # In place of workers, batches grow from one run, so that progress and checkpoints keep up with slow runs.
             return closing(_on_this_thread(work, self.remaining, FIRST_BATCH if executor is HERE else 1))
-        return Batches(work, self.remaining, executor)
+        return Batches(work, self.remaining, executor, self.deadline - time.monotonic())
 
 
 def _on_this_thread(work: Work, seeds: range, first_size: int) -> Generator[list[Done], None, None]:

@@ -2,6 +2,7 @@ from .. import cluster  # a saved counterexample contains its cluster
 from .. import plot  # results have plot() methods
 from .. import systems  # load() finds the class of a saved cluster
 from .. import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
+from .._parallel import _calls as calls  # a job runs its map tasks on an executor
 from ..checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from ..cluster.workloads import logged_summary  # a trace has the summary of a workload
 from ..live import cluster as live_cluster  # live() starts the processes
@@ -15,7 +16,7 @@ from ..systems.dsm import programs as dsm_programs  # the only system whose node
 from ..traffic import reading as log_reading  # few runs read a log, and its readers take long to import
 
 __all__ = [
-    "cluster", "dsm_programs", "exports", "failure_plots", "hashing_plots", "live_cluster", "log_reading",
+    "calls", "cluster", "dsm_programs", "exports", "failure_plots", "hashing_plots", "live_cluster", "log_reading",
     "logged_summary", "plot", "question_plots", "request_plots", "staleness", "system_plots", "systems", "tier_plots",
     "verdict", "widgets",
 ]

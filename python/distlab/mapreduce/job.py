@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 import numpy as np
 
@@ -31,7 +31,7 @@ from .tasks import PAIRS, AttemptSeed, Mapped, Program, Reduced, map_task, reduc
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-__all__ = ["Job", "LocalRun", "Model", "checked_executor", "partitions", "run_all", "summed"]
+__all__ = ["Job", "LocalRun", "Model", "partitions", "summed"]
 
 MAX_PIECES = 5_000_000
 """The maximum of map tasks times reduce tasks for a job with data. Each combination needs its own list."""
@@ -39,9 +39,6 @@ MAX_BYTES = 2**62
 """The limit on the bytes that all tasks of a job may read, shuffle or write."""
 BACKUPS = 0.03
 """The default fraction of remaining tasks at which backup tasks start."""
-
-
-T = TypeVar("T")
 
 
 class Model(NamedTuple):
@@ -427,7 +424,9 @@ class Job(Savable):
     def _mapped(self, splits: Iterable[Split], executor: Any, seed: int) -> list[Mapped]:
         """Run the map tasks, in this process or on the executor."""
         tasks = [(split, self._seeds(f"map {at}", seed)) for at, split in enumerate(splits)]
-        return run_all(partial(_run_map_task, self.program), tasks, executor)
+        if executor is None or cannot_run(executor):
+            return [_run_map_task(self.program, *task) for task in tasks]
+        return _deferred.calls.results_of(partial(_run_map_task, self.program), tasks, executor)
 
     def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int) -> Reduced:
         """Run a reduce task."""
@@ -443,26 +442,6 @@ class Job(Savable):
             return f"<Job of {self.model.maps:,} map and {self.reduces:,} reduce tasks, without data>"
         name = getattr(self.program.map, "__name__", repr(self.program.map))
         return f"<Job {name}, {self.reduces} reduce task{'s' if self.reduces != 1 else ''}>"
-
-
-def run_all(run: Callable[..., T], tasks: Iterable[tuple[Any, ...]], executor: Any = None) -> list[T]:
-    """Run tasks in this process or on an executor, and return their results. A StopIteration is propagated too."""
-    if executor is None or cannot_run(executor):
-        return [run(*it) for it in tasks]
-    submit = checked_executor(executor).submit
-    futures = [submit(run, *it) for it in tasks]
-    try:
-        return [it.result() for it in futures]
-    finally:
-        for it in futures:
-            it.cancel()
-
-
-def checked_executor(executor: Any) -> Any:
-    """Return ``executor`` after checking its type."""
-    if not callable(getattr(executor, "submit", None)):
-        raise ParameterTypeError("executor", executor, "an executor of concurrent.futures")
-    return executor
 
 
 def _run_map_task(program: Program, split: Split, seeds: Iterable[AttemptSeed | None]) -> Mapped:

@@ -8,49 +8,14 @@ import pytest
 import distlab as dl
 from distlab._parallel import _batches
 from support import sweeps
+from support.executors import POOLS, run_on
 from support.platforms import about
 from support.scripts import run_script
 from support.tiers import slow
 
 cloudpickle = pytest.importorskip("cloudpickle")
 
-POOLS = """
-    import contextlib, dataclasses, enum, logging, multiprocessing, os, sys, time
-    from concurrent.futures import ProcessPoolExecutor
-    import distlab as dl
-
-    default = contextlib.nullcontext
-
-    def fork(**options):
-        return ProcessPoolExecutor(2, multiprocessing.get_context("fork"), **options)
-
-    def spawn(**options):
-        return ProcessPoolExecutor(2, multiprocessing.get_context("spawn"), **options)
-
-    def loky():
-        import loky
-        return loky.get_reusable_executor(2)
-
-    @contextlib.contextmanager
-    def dask(n_workers=1, threads_per_worker=2, **options):
-        import dask.config, distributed
-        dask.config.set({"distributed.scheduler.allowed-failures": 0})
-        # Otherwise a worker is closed for good if it happens to be restarting 15 s after an earlier death.
-        dask.config.set({"distributed.deploy.lost-worker-timeout": "1h"})
-        options |= {"host": "127.0.0.1", "dashboard_address": None, "silence_logs": logging.CRITICAL}
-        with distributed.LocalCluster(n_workers=n_workers, threads_per_worker=threads_per_worker, **options) as cluster:
-            with distributed.Client(cluster) as client:
-                yield client
-"""
-
 FORK = pytest.param("fork", marks=about("os.fork"))
-
-
-def run_on(pool, folder, script):
-    """Run a script whose ``main`` takes an executor."""
-    if pool in ("loky", "dask"):
-        pytest.importorskip({"dask": "distributed"}.get(pool, pool))
-    run_script(folder, POOLS, script, f"if __name__ == '__main__':\n    with {pool}() as pool:\n        main(pool)")
 
 
 class Elsewhere:
@@ -189,7 +154,7 @@ def test_runs_see_what_an_initializer_has_set_up(pool, tmp_path):
     run_script(tmp_path, POOLS, script)
 
 
-@pytest.mark.parametrize("pool", [slow("spawn"), slow("dask")])
+@pytest.mark.parametrize("pool", [slow("spawn"), slow("dask"), slow("ipyparallel")])
 def test_modules_that_workers_cannot_import_are_sent_by_value(pool, tmp_path):
     (tmp_path / "only_here").mkdir()
     (tmp_path / "only_here" / "my_rules.py").write_text("def double(n):\n    return 2 * n\n")
@@ -274,7 +239,7 @@ def test_default_workers_keep_to_the_allowed_cores_and_have_no_input(tmp_path):
     assert run_script(tmp_path, script).count("said by a run") == 4
 
 
-@pytest.mark.parametrize("pool", [FORK, slow("default"), slow("spawn"), slow("loky"), slow("dask")])
+@pytest.mark.parametrize("pool", [FORK, slow("default"), slow("spawn"), slow("loky"), slow("joblib"), slow("dask")])
 @pytest.mark.thorough
 def test_only_the_runs_that_end_their_worker_are_errors(pool, tmp_path):
     script = """

@@ -401,8 +401,8 @@ def sweep(
     seeds : iterable of int, or int
         The seeds of the runs for each combination; a number ``n`` means the seeds from 0 to ``n - 1``.
     executor : concurrent.futures.Executor, optional
-        Runs the experiment: any object with ``submit``, such as ``loky.get_reusable_executor()``, a
-        ``dask.distributed.Client`` or an ``mpi4py.futures.MPIPoolExecutor``. By default a pool of processes on all
+        Runs the experiment: an executor of ``concurrent.futures``, loky or submitit, a client of Dask or ipyparallel,
+        or any object whose ``submit`` returns an object with ``result()``. By default a pool of processes on all
         cores, or threads if the function cannot be sent to another process (such as one defined in a notebook, if
         cloudpickle is not installed). A run that ends its worker process is a row with an ``error``.
     keep : path, optional
@@ -441,9 +441,10 @@ def sweep(
     changes is executed a second time, which ``summary(deadline=)`` avoids.
 
     Each line of a checkpoint is standard JSON: NaN and infinities are written as ``null`` and listed under
-    ``nonfinite``. Rows are synced after each batch, which takes about 0.1 s (1 s on Dask) or one run, and an incomplete
-    last line is discarded. Several sweeps of one experiment may share a file. One from another version of distlab is
-    continued with a warning, because the same seed may give another run there.
+    ``nonfinite``. Rows are synced after each batch, which takes one run or about 0.1 s (1 s on Dask, and up to a tenth
+    of a job's time limit on submitit), and an incomplete last line is discarded. Several sweeps of one experiment may
+    share a file. One from another version of distlab is continued with a warning, because the same seed may give
+    another run there.
 
     A row belongs to the content of its parameters, such as the elements of an array or the code of a function. It is
     run again if that content changes or cannot be read, as for a generator.

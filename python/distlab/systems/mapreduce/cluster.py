@@ -12,6 +12,7 @@ from typing import Any, Unpack
 from ... import units
 from ..._compat.migrations.jobs import guessed_text_of
 from ..._core import Content
+from ..._parallel._executors import checked
 from ..._support import _deferred
 from ..._support._rules import Rules, needs, not_with, refused
 from ...cluster import Traits
@@ -25,7 +26,7 @@ from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
 from ...mapreduce.inputs import FORMATS, File, check_input_size, given_pairs, splits_of
-from ...mapreduce.job import checked_executor, partitions
+from ...mapreduce.job import partitions
 from ...mapreduce.keys import with_plain_containers
 from ...mapreduce.plan import Plan
 from ...mapreduce.registry import keep_functions
@@ -400,8 +401,7 @@ class MapReduce(Gfs):
                     if it is not None:
                         raise ParameterError(name, it, "None for a job without data")
                 return self._submit_model(submitted, input, output, after)
-            if executor is not None:
-                checked_executor(executor)
+            checked(executor)
             folder = self._free_folder(output)
             data = self._output_of(after) if input is None and after is not None else self._resolve_input(input)
             if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
