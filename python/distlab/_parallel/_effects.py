@@ -27,7 +27,8 @@ def require_unobserved() -> None:
     tools = [monitoring.get_tool(number) for number in range(6)] if monitoring else []
     has_tool = any(tool and "distlab" not in tool for tool in tools) or tracemalloc.is_tracing()
     has_cpu_timer = sys.platform != "win32" and any(signal.getitimer(signal.ITIMER_PROF))
-    if sys.gettrace() or sys.getprofile() or has_tool or has_cpu_timer:
+    has_yappi = "yappi" in sys.modules and sys.modules["yappi"].is_running()  # `getprofile` misses its function in C
+    if sys.gettrace() or sys.getprofile() or has_tool or has_cpu_timer or has_yappi:
         raise Declined("a debugger, profiler or coverage tool is active")
     if is_watched():
         raise Declined("the pytest plugin records the clusters of this test")

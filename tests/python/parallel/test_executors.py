@@ -162,7 +162,8 @@ def test_modules_that_workers_cannot_import_are_sent_by_value(pool, tmp_path):
     script = """
         def main(pool):
             ProcessPoolExecutor.__init__ = None  # a replacement would have the new path
-            [it.result() for it in [pool.submit(time.sleep, 0.2 + it) for it in (0, 0.1)]]  # starts the workers
+            if isinstance(pool, ProcessPoolExecutor):  # it starts its workers on demand
+                [it.result() for it in [pool.submit(time.sleep, 0.2 + it) for it in (0, 0.1)]]
             sys.path.insert(0, os.path.abspath("only_here"))
             import cloudpickle, mine, my_rules
             from functools import partial

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 import distlab as dl
-from distlab._parallel import _calls, _payload
+from distlab._parallel import _calls, _effects, _payload, _workers
 from support import sweeps
 from support.executors import POOLS, run_on
 from support.platforms import about
@@ -187,3 +187,12 @@ def test_a_lost_cluster_of_ipyparallel_costs_no_finished_row(ended, tmp_path):
         assert found["value"][0] == 0 and len(found.errors) == 4 and {reason!r} in repr(found), found
     """
     run_script(tmp_path, POOLS, script)
+
+
+# --- profilers ------------------------------------------------------------------------------------------
+
+
+def test_a_swarm_stays_in_a_process_that_yappi_profiles(monkeypatch):
+    monkeypatch.setitem(sys.modules, "yappi", SimpleNamespace(is_running=lambda: True))
+    with pytest.raises(_workers.Declined, match="profiler"):
+        _effects.require_unobserved()

@@ -220,6 +220,8 @@ def test_the_seed_can_be_requested_while_the_test_runs(pytester, run):
     assert replay_of(result) == ["test_it.py::test_it", f"--dl-seed={seed_of('test_it.py::test_it', 0):#x}"]
     run("--dl-seed=7").assert_outcomes(passed=1)
     run("--dl-runs=2", "-W", "default").stdout.fnmatch_lines(["*test_it runs with only one seed*"])
+    for ignored in ("ignore::pytest.PytestWarning", "ignore:single seed"):
+        run("--dl-runs=2", "-W", "default", "-W", ignored).stdout.no_fnmatch_line("*runs with only one seed*")
 
 
 # -- reports ------------------------------------------------------------------------------------------
