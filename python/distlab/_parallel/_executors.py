@@ -22,7 +22,7 @@ def checked(executor: Any) -> Any:
     if hasattr(executor, "get_executor"):  # a Dask client
         return executor.get_executor()
     if is_instance(executor, "concurrent.futures.interpreter", "InterpreterPoolExecutor"):
-        problem = "an InterpreterPoolExecutor cannot import distlab or numpy: use a ProcessPoolExecutor"
+        problem = "an InterpreterPoolExecutor cannot import numpy: use a ProcessPoolExecutor"
         raise ParameterError("executor", executor, "an executor with threads or processes", problem)
     if is_instance(executor, "submitit", "Executor"):
         return Jobs(executor)
