@@ -13,6 +13,7 @@ from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
+from .._support._process import has_profiler
 from ..cluster.faults.watching import is_watched
 from ._workers import Declined, decline, this_worker
 
@@ -27,8 +28,7 @@ def require_unobserved() -> None:
     tools = [monitoring.get_tool(number) for number in range(6)] if monitoring else []
     has_tool = any(tool and "distlab" not in tool for tool in tools) or tracemalloc.is_tracing()
     has_cpu_timer = sys.platform != "win32" and any(signal.getitimer(signal.ITIMER_PROF))
-    has_yappi = "yappi" in sys.modules and sys.modules["yappi"].is_running()  # `getprofile` misses its function in C
-    if sys.gettrace() or sys.getprofile() or has_tool or has_cpu_timer or has_yappi:
+    if sys.gettrace() or has_profiler() or has_tool or has_cpu_timer:
         raise Declined("a debugger, profiler or coverage tool is active")
     if is_watched():
         raise Declined("the pytest plugin records the clusters of this test")

@@ -45,7 +45,7 @@ class Variables:
 
 def _state(reached: Reached) -> list[Reference]:
     value = reached.value
-    if value is random._inst or value is np.random.mtrand._rand:  # type: ignore[attr-defined]  # they are seeded
+    if value is random._inst or value is np.random.mtrand._rand:  # they are seeded
         return []
     if issubclass(type(value), _NATIVE_DATA) or type(value).__name__.endswith("iterator"):
         with suppress(Exception):

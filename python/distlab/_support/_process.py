@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 
 from .. import _core
 
-__all__ = ["ProcessLock", "cores"]
+__all__ = ["ProcessLock", "cores", "has_profiler"]
 
 
 def cores() -> int:
@@ -15,6 +16,11 @@ def cores() -> int:
     configured = getattr(os, "process_cpu_count", os.cpu_count)()  # from Python 3.13 on, PYTHON_CPU_COUNT sets it
     available = _core.available_cores()
     return min(available, configured or available)
+
+
+def has_profiler() -> bool:
+    """Return whether this thread has a profile function. ``sys.getprofile`` misses that of yappi, which is in C."""
+    return sys.getprofile() is not None or ("yappi" in sys.modules and sys.modules["yappi"].is_running())
 
 
 class ProcessLock:

@@ -15,6 +15,7 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from weakref import WeakKeyDictionary
 
+from .._support._process import has_profiler
 from .._usercode.modules import is_installed
 from .module_state import ModuleState
 
@@ -109,7 +110,7 @@ def isolated(test: Callable[[], None], test_file: Path) -> None:
             raise SharedStateError(f"in an earlier test, {_tainted[module]}")
     _install_audit_hook()
     _active.append(guard)
-    may_profile = sys.getprofile() is None
+    may_profile = not has_profiler()
     if may_profile:
         sys.setprofile(guard.profile)
     try:
