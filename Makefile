@@ -12,7 +12,7 @@ LAB_FLAGS ?=
 BIN := .venv/bin
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
-PYTHON_CODE := conftest.py python examples notebooks tests docs benches browser .ci/backend.py $(shell grep -ls '^.!.*python' .ci/*)
+PYTHON_CODE := backend.py conftest.py python examples notebooks tests docs benches browser $(shell grep -ls '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
 # With huge pages, the allocator of rustc causes far fewer page faults.
@@ -20,7 +20,7 @@ RUSTC_MEMORY := $(if $(wildcard /sys/kernel/mm/transparent_hugepage),MALLOC_CONF
 
 export PATH := $(CURDIR)/$(BIN):$(CURDIR)/.venv/servers/bin:$(PATH)
 export VIRTUAL_ENV := $(CURDIR)/.venv
-export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/.ci/rustc
+export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/few-passes.sh
 export MATURIN_NO_MISSING_BUILD_BACKEND_WARNING := 1
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # Without cached bytecode, every process of the tests would compile its imports again.
@@ -142,7 +142,7 @@ $(BIN)/maturin:
 	$(BIN)/python -m pip install --quiet 'maturin>=1.16,<2'
 
 # The install is editable: only a change to Rust code needs a new build.
-$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs .ci/rustc $(shell find src -type f)
+$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs few-passes.sh $(shell find src -type f)
 	@echo '==> Compiling the Rust core'
 	$(RUSTC_MEMORY) PIP_QUIET=1 PIP_COMPILE=false $(BIN)/maturin develop $(CARGO_FLAGS)
 	@rm -f .venv/core-* && touch $@

@@ -64,6 +64,6 @@ def test_a_trace_in_a_missing_folder_is_not_found(tmp_path):
 
 @pytest.mark.skipif(not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs a Git checkout")
 def test_git_for_windows_changes_no_line_ends():
-    for name in (".ci/rustc", "Makefile", "tests/go/time/durations.out", "tests/released/c4b7668c/manifest.json"):
+    for name in ("few-passes.sh", "Makefile", "tests/go/time/durations.out", "tests/released/c4b7668c/manifest.json"):
         command = ["git", "-c", "core.autocrlf=true", "cat-file", "--filters", f"HEAD:{name}"]
         assert b"\r" not in subprocess.check_output(command, cwd=ROOT), name

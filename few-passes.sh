@@ -4,6 +4,8 @@
 # It replaces LLVM's optimization passes with the few that matter most to Rust code, which takes a third off the
 # compile time, and which Cargo's profiles cannot express. The optimization level in Cargo.toml selects the list.
 # Other levels get the usual passes, and so do all crates if this version of LLVM rejects a list.
+#
+# A user's RUSTC_WRAPPER runs this script. sccache would take it for the compiler if its name were `rustc`.
 combine='instcombine<no-verify-fixpoint>'
 simplify='function(sroa,early-cse,simplifycfg)'
 inline="cgscc(inline,function-attrs,function(sroa,early-cse,$combine,memcpyopt,simplifycfg)),globaldce,mergefunc"
