@@ -64,7 +64,8 @@ def show(still: Mapping[str, Any], widget: Mapping[str, Any]) -> None:
 
     # The empty HTML is for viewers without widget support. Without it, VS Code reports a missing renderer.
     for data in ({"text/html": STYLE}, still, {WIDGET: widget[WIDGET], "text/html": ""}):
-        display.display(data, raw=True)  # type: ignore[no-untyped-call]
+        # Exporters without HTML, such as nbconvert's for LaTeX, warn of an output that has no plain text.
+        display.display({"text/plain": "", **data}, raw=True)  # type: ignore[no-untyped-call]
 
 
 class Packed:

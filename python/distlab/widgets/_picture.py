@@ -127,7 +127,7 @@ class Picture(PickledByKey):
         if not _notebook.takes_parts():
             raise NotImplementedError  # IPython falls back to _repr_mimebundle_
         try:
-            widget = self._widget_data()[0]
+            widget, _ = self.widget()._repr_mimebundle_()
         except MissingExtra:
             raise NotImplementedError from None
         _notebook.show({"text/plain": repr(self)} | self._still(), widget)
@@ -135,16 +135,10 @@ class Picture(PickledByKey):
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
         """Return a static image and the widget, or an HTML page in an iframe if anywidget is not installed."""
         try:
-            data, *rest = self._widget_data()
+            data, metadata = self.widget()._repr_mimebundle_()
         except MissingExtra:
             return {"text/plain": repr(self), "text/html": self._frame()} | self._still()
-        data = dict(data) | {"text/plain": repr(self)} | self._still()
-        return (data, *rest) if rest else data
-
-    def _widget_data(self) -> tuple[Any, ...]:
-        """Return the widget's MIME bundle, followed by its metadata if it has any."""
-        bundle = self.widget()._repr_mimebundle_()
-        return bundle if isinstance(bundle, tuple) else (bundle,)
+        return data | {"text/plain": repr(self)} | self._still(), metadata
 
     def _frame(self) -> str:
         text = self.to_html()

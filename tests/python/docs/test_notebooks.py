@@ -71,7 +71,8 @@ def execute_with_answers(notebook, log):
 
 
 def is_widget(data):
-    return "text/plain" not in data or data["text/plain"].startswith("IntSlider(")
+    text = data.get("text/plain", "")
+    return not text or text.startswith("IntSlider(")
 
 
 def compress_outputs(notebook):
