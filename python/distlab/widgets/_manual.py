@@ -106,7 +106,8 @@ class ManualRecording(Recording):
         super()._read_timers(waiting, nodes)
         mine = [row for row in waiting if is_in_network(self.cluster, row) and row["id"] not in self._in_flight]
         for row in mine:  # a message from a node to itself has no send row
-            self._send(row["id"], self.now_ns, self._number(row["src"]), self._number(row["dst"]), row["label"])
+            source, target = self._number(row["src"]), self._number(row["dst"])
+            self._send(row["id"], self.now_ns, source, target, row["label"], row["dst"])
             self._injected.add(row["id"])
         if mine:
             self._read_messages(self._driver.pending(payloads=True))

@@ -16,7 +16,10 @@ const model = {
   set: (name, value) => { values[name] = value; },
   on() {}, off() {}, save_changes() {},
 };
-await render({ model, el: document.getElementById("picture") });
+const el = document.getElementById("picture");
+await render({ model, el });
+// In a frame, the keys belong to the page around it. Otherwise the player is the whole page.
+if (window === top) el.player?.root.focus({ preventScroll: true });
 document.documentElement.dataset.ready = "yes";
 """
 

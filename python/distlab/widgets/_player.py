@@ -90,7 +90,8 @@ def player(
         The cluster to play.
     until : duration, optional
         The simulated time up to which to record; by default now if ``start`` is earlier, and otherwise until there are
-        ``events`` events. Must be None in manual mode.
+        ``events`` events. Unless ``events`` is given, the latter goes on until after the last scheduled fault, if
+        200,000 events reach it at the rate of the first ones. Must be None in manual mode.
     start : duration, optional
         The time at which the recording starts, at most now. By default it is now, or 0 if ``until`` is not after now.
         The past is repeated as by :meth:`Cluster.again`, and branches repeat the later calls too. In manual mode it can
@@ -171,6 +172,8 @@ def player(
     found = Player(cluster, *settings) if past_ns is None else _player_of_past(cluster, past_ns, settings)
     if is_from_now and not branches and _is_idle(cluster, found._branches[0].recording, limit):
         return _FinishedPlayer(cluster, events, *settings[2:])
+    if end_ns is None and events is _EVENTS and not cluster.manual:
+        _record_scheduled_faults(found._branches[0])
     if is_from_now:
         found._hint = _hint_at_start(cluster._now)
     if cluster.manual:
@@ -179,6 +182,20 @@ def player(
         at, act = wanted if isinstance(wanted, tuple) and len(wanted) == 2 else (None, wanted)
         found.branch(name, act, at)
     return found
+
+
+def _record_scheduled_faults(branch: Branch) -> None:
+    """Continue a recording until after its last scheduled fault, unless that would take too many events."""
+    recording = branch.recording
+    if recording.stopped or (fault_ns := recording.last_fault_ns) is None:
+        return
+    recorded_ns, needed_ns = recording.end_ns - recording.start_ns, fault_ns - recording.start_ns
+    if recording.position * needed_ns > EVENT_LIMIT * recorded_ns:
+        return
+    recording.run(fault_ns, EVENT_LIMIT)
+    if not recording.stopped:
+        recording.run(None, min(recording.position + CHUNK, EVENT_LIMIT))  # the consequences of the fault
+    branch.max_events = max(branch.max_events, recording.position)
 
 
 def _hint_at_start(now: float) -> str:
@@ -530,7 +547,7 @@ class Player(Picture):
         original = self._branches[0].recording.cluster
         return {
             "version": 1,
-            "hint": self._hint,
+            "hint": " ".join(filter(None, (self._hint, self._hint_of_later_fault()))),
             "pool": pool.encode_control(original) if pool.is_pool(original) else None,
             "title": self._title,
             "byHand": self._manual,
@@ -541,6 +558,12 @@ class Player(Picture):
             "branches": [it.encode(self._start_ns) for it in self._branches],
             "tables": self._tables.encode(),
         }
+
+    def _hint_of_later_fault(self) -> str:
+        """Return a sentence if the original run's recording ends before a scheduled fault, or an empty string."""
+        if self._manual or (fault_ns := self._branches[0].recording.last_fault_ns) is None:
+            return ""
+        return f"The recording ends before what is scheduled for {units.duration_text(units.seconds(fault_ns))}."
 
     def _colours(self) -> list[str]:
         """Return the colour of each label, matching the space-time diagram."""

@@ -21,7 +21,7 @@ from ..plot.common._records import NO_NODE
 from ..units import number_text
 from . import _encode
 from ._excerpt import ROWS, Excerpt, TraceCursor
-from ._rewinding import is_call_due
+from ._rewinding import Repeat, is_call_due
 from ._systems import narration
 from ._systems.hash_ring import MAX_KEYS, requested_key, ring_picture
 
@@ -265,6 +265,13 @@ class Recording(Runner):
         waiting = [row["at_ns"] for row in self._driver.pending()[:1] if row["at_ns"] < FOREVER]
         return min(waiting + [at_ns for at_ns, _ in self.cluster._scheduled[:1]], default=None)
 
+    @property
+    def last_fault_ns(self) -> int | None:
+        """The time of the last fault that is still to come, or None. The user's scheduled code may be a fault too."""
+        faults = [row["at_ns"] for row in self._driver.pending() if row["kind"] == "fault" and row["at_ns"] < FOREVER]
+        calls = [at_ns for at_ns, code in self.cluster._scheduled if not isinstance(code, Repeat) or code.call.faults]
+        return max(faults + calls, default=None)
+
     def begin(self, done: bool) -> None:
         """Take the first checkpoint. If ``done`` is set, an action was just applied, and is recorded first."""
         if done:
@@ -341,7 +348,8 @@ class Recording(Runner):
             is_new = row["src"] is not None and row["id"] not in self._in_flight
             if is_new and (row["kind"] == "service" or is_in_network(self.cluster, row)):
                 sent = min(sent_ns.get(row["id"], now_ns), now_ns)
-                self._send(row["id"], sent, self._number(row["src"]), self._number(row["dst"]), row["label"])
+                source, target = self._number(row["src"]), self._number(row["dst"])
+                self._send(row["id"], sent, source, target, row["label"], row["dst"])
         self._read_messages(waiting)
         self._read_timers(waiting)
         self._read_cuts()
@@ -382,16 +390,16 @@ class Recording(Runner):
         self, code: int, kind: str, ends: tuple[int, int], label: str, id: int, now_ns: int, names: Sequence[str]
     ) -> None:
         """Record a row of the trace as the send or the arrival of a message, or as a sentence."""
+        who, whom = (names[end] if 0 <= end < len(names) else "" for end in ends)
         node, peer = (self._number(names[end]) if 0 <= end < len(names) else end for end in ends)
         if kind in ("send", "duplicate"):
-            self._send(id, now_ns, node, peer, label)
+            self._send(id, now_ns, node, peer, label, whom)
         elif kind in ("deliver", "drop"):
             if id not in self._in_flight and kind == "deliver":
-                self._send(id, now_ns, peer, node, label)  # it was injected, so it has no send row
+                self._send(id, now_ns, peer, node, label, who)  # it was injected, so it has no send row
                 self._injected.add(id)
             self._arrive(id, LOST if kind == "drop" else DELIVERED)
         elif kind != "write" and (node == ends[0] or kind not in STORAGE):
-            who, whom = (names[end] if 0 <= end < len(names) else "" for end in ends)
             self._add_row(code, node, label, narration.sentence(self.cluster, kind, who, whom, label, id))
 
     def _add_row(self, code: int, node: int, label: str, sentence: str) -> None:
@@ -406,8 +414,11 @@ class Recording(Runner):
             self._numbers = {node: own[self.cluster._host_of(node)] for node in own}
         return self._numbers[name]
 
-    def _send(self, id: int, sent_ns: int, source: int, target: int, label: str) -> None:
+    def _send(self, id: int, sent_ns: int, source: int, target: int, label: str, receiver: str | None) -> None:
+        """Record a message. ``receiver`` is the node that is shown at ``target``, whose system names the message."""
         message = Message(id, sent_ns, self.position, source, target, self.tables.labels.number(label))
+        if receiver:
+            message.meaning = self.tables.texts.number(narration.meaning(self.cluster, receiver, label))
         self._in_flight[id] = message
         self._messages.append(message)
 
@@ -423,7 +434,6 @@ class Recording(Runner):
             if message is not None and not message.due_ns:
                 message.text = self.tables.texts.number(message_words(row["payload"], row["label"]))
                 message.due_ns = row["at_ns"]
-                message.meaning = self.tables.texts.number(narration.meaning(self.cluster, row["dst"], row["label"]))
                 if len(self.keys) < MAX_KEYS and (key := requested_key(row["payload"])) is not None:
                     self.keys[key] = None
 

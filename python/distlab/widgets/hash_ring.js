@@ -11,9 +11,13 @@ function drawHashRing(view, area) {
     known = states.map((state) => recording.rings[state?.ring]),
     ring = known[chosen] ?? known.filter(Boolean).sort((a, b) => b.changes - a.changes)[0];
   if (!ring) return;
-  const below = 15 * ring.keys.length,
-    radius = Math.max(Math.min(area.w / 2 - 22, (area.h - below) / 2 - 36), 12),
-    [x, y] = [area.x + area.w / 2, area.y + (area.h - below) / 2 + 8],
+  // The list of keys is beside the ring in a wide area, and otherwise below it.
+  const isBeside = area.w > 1.3 * area.h,
+    listHeight = 15 * ring.keys.length,
+    [w, h] = isBeside ? [area.w / 2, area.h] : [area.w, area.h - listHeight],
+    radius = Math.max(Math.min(w / 2 - 22, h / 2 - 26), 12),
+    [x, y] = [area.x + w / 2, area.y + h / 2 + 8],
+    list = isBeside ? { x: x + w, y: y - listHeight / 2 + 7 } : { x, y: y + radius + 18 },
     angle = (position) => (position - 0.25) * 2 * Math.PI;
   const title = known[chosen] ? `hash ring of ${recording.names[chosen]}` : "hash ring";
   view.write(title, x, y - radius - 22, look.ink, "center", `600 ${FONT}`);
@@ -27,16 +31,25 @@ function drawHashRing(view, area) {
     g.stroke();
   });
   g.globalAlpha = 1;
+  const taken = [];
   ring.keys.forEach(([key, position, replicas], i) => {
     const [dx, dy] = [Math.cos(angle(position)), Math.sin(angle(position))],
-      [name, inner] = [view.fit(key, 70, TINY), radius - 16];
+      name = view.fit(key, 70, TINY);
     Object.assign(g, { fillStyle: look.ink, strokeStyle: look.back, lineWidth: 2 });
     g.beginPath();
     g.arc(x + radius * dx, y + radius * dy, 5, 0, 2 * Math.PI);
     g.fill();
     g.stroke();
-    view.write(name, x + inner * dx, y + inner * dy, look.ink, dx > 0 ? "right" : "left", TINY, look.back);
-    const line = view.fit(`${name} is on ${replicas.join(", ")}`, area.w - 8, TINY);
-    view.write(line, x, y + radius + 22 + 15 * i, look.ink, "center", TINY);
+    // The name is inside the ring, as near to its key as the other names allow.
+    const width = g.measureText(name).width + 3;
+    for (let inner = radius - 16; inner > 0; inner -= 2) {
+      const box = { x: x + inner * dx - ((1 + dx) * width) / 2, y: y + inner * dy - 6, w: width, h: 12 };
+      if (taken.some((other) => overlap(box, other))) continue;
+      taken.push(box);
+      view.write(name, box.x + width / 2, box.y + 6, look.ink, "center", TINY, look.back);
+      break;
+    }
+    const line = view.fit(`${name} is on ${replicas.join(", ")}`, w - 8, TINY);
+    view.write(line, list.x, list.y + 15 * i, look.ink, "center", TINY);
   });
 }

@@ -10,6 +10,7 @@
 const IDLE_HALF_LIFE = 0.06;
 /** The real seconds for which the messages of a recording with queues move, at most, at the initial speed. */
 const QUEUES_SECONDS = 15;
+/** On a phone, the panel is below the nodes, and the player grows by its height. */
 const PLAYER_CSS = `
 .dlpl{outline:none}
 .dlpl .dlst-panel{width:236px}
@@ -38,14 +39,21 @@ const PLAYER_CSS = `
 .dlpl-bar small,.dlpl-hint{color:var(--soft);font-size:12px}
 .dlpl-speed{min-width:76px;text-align:center;font-variant-numeric:tabular-nums}
 .dlpl-verbs{display:flex;flex-wrap:wrap;gap:5px;margin:6px 0}
+.dlpl-verbs:empty{display:none}
 .dlpl-facts{display:grid;grid-template-columns:auto 1fr;gap:1px 8px;margin:2px 0 4px}
 .dlpl-facts dt{color:var(--soft)}
 .dlpl-facts dd{margin:0;overflow-wrap:anywhere}
 .dlpl-problem{color:var(--lost)}
 .dlpl select{font:inherit;color:inherit;background:var(--back);border:1px solid var(--edge);border-radius:4px;min-height:26px;max-width:200px}
 @media print{.dlpl{print-color-adjust:exact}.dlpl canvas{object-fit:contain}}
-@media screen and (max-width:620px){.dlpl-wide{display:none}.dlpl .dlst-body{flex-direction:column}
- .dlpl .dlst-panel{width:auto;height:30%;border-left:0;border-top:1px solid var(--edge)}}
+@media screen and (max-width:620px){
+ :host{display:grid!important;height:auto!important;min-height:var(--height)!important}
+ .dlpl{height:auto;min-width:0}
+ .dlpl-wide{display:none}
+ .dlpl .dlst-body{flex:1 0 auto;flex-direction:column}
+ .dlpl .dlst-stage{flex:1 0 380px}
+ .dlpl .dlst-panel{width:auto;border-left:0;border-top:1px solid var(--edge)}
+ .dlpl .dlst-panel .dlst-key{display:inline-flex;margin-right:10px}}
 `;
 
 /** Button icons, as SVG paths in a 16 x 16 box. */
@@ -80,7 +88,8 @@ class Player {
       frame: 0,
       playing: false,
       hurry: true,
-      waiting: null,
+      waiting: null, // the request that the kernel is working on
+      actions: [], // the user's actions that have no response yet, oldest first
       goal: null,
       asked: 0,
       problem: "",
@@ -97,7 +106,6 @@ class Player {
     observer.observe(this.stage);
     this.undo.push(() => observer.disconnect());
     this.resize();
-    if (typeof model.get("height") === "string") this.root.focus({ preventScroll: true }); // stand-alone page
   }
 
   // -- elements ------------------------------------------------------------------------------------
@@ -109,7 +117,7 @@ class Player {
     this.ring = new Ring(data, this.canvas);
     this.strip = new Strip(data, this.stripCanvas);
     this.tip = make("div", { class: "dlst-tip", role: "tooltip", hidden: true });
-    this.panel = make("div", { class: "dlst-panel", "aria-label": "selected node and legend" });
+    this.panel = this.sidePanel();
     this.caption = make("div", { class: "dlpl-caption", hidden: true });
     this.stage = make("div", { class: "dlst-stage" }, this.canvas, this.caption, this.tip);
     this.told = make("div", { class: "dlpl-told", role: "status" });
@@ -135,6 +143,16 @@ class Player {
 
   button(content, title, act, more = {}) {
     return make("button", { type: "button", title, "aria-label": title, onclick: act, ...more }, content);
+  }
+
+  /** Returns the panel: the title, actions and details of the selection, followed by the legend of nodes. */
+  sidePanel() {
+    this.chosenTitle = make("legend");
+    this.verbs = make("div", { class: "dlpl-verbs" });
+    this.details = make("div");
+    this.legend = make("fieldset");
+    const chosen = make("fieldset", { "data-group": "chosen" }, this.chosenTitle, this.verbs, this.details);
+    return make("div", { class: "dlst-panel", "aria-label": "selected node and legend" }, chosen, this.legend);
   }
 
   topBar() {
@@ -189,7 +207,8 @@ class Player {
   }
 
   fillBranches() {
-    this.branches.replaceChildren(...this.data.branches.map((it) => make("option", {}, it.name)));
+    // The old options stay, since the list may be open.
+    this.branches.append(...this.data.branches.slice(this.branches.length).map(({ name }) => make("option", {}, name)));
     this.branchLabel.hidden = this.data.branches.length < 2;
     this.stripBox.style.height = `${this.strip.wanted}px`;
   }
@@ -206,9 +225,8 @@ class Player {
     this.undo.push(followTheme(this.el, apply));
   }
 
-  /** Fills the side panel with a box for the selection, followed by the legend of nodes, and lists the messages. */
+  /** Fills the legends of the nodes and of the messages. */
   fillLegend() {
-    this.chosenBox = make("fieldset", { "data-group": "chosen" });
     const { ring, data } = this,
       look = ring.look,
       rows = [];
@@ -240,21 +258,28 @@ class Player {
       line(box(IN_SERVICE), "request in service");
       line(box(ring.waitingColour), "request in a queue");
     }
-    const kinds = ring.kinds.slice(0, 12).map((label) =>
-      make(
-        "div",
-        { class: "dlst-key", title: data.labels[label] },
-        this.sample((g) => {
-          token(g, ring.shapeOf.get(label), 11, 8, 5);
-          g.fillStyle = ring.colourOf(label);
-          g.fill();
-        }),
-        ring.meaningOf.get(label) ?? data.labels[label],
-      ),
-    );
-    this.kinds.replaceChildren(...kinds);
-    this.panel.replaceChildren(this.chosenBox, make("fieldset", {}, make("legend", {}, "Nodes"), ...rows));
-    this.shownFacts = "";
+    this.legend.replaceChildren(make("legend", {}, "Nodes"), ...rows);
+    this.kinds.replaceChildren(...this.messageLegend());
+  }
+
+  /** Returns an entry for each name of the most frequent messages, with the shapes of all kinds that have the name. */
+  messageLegend() {
+    const { ring, data } = this,
+      labelsOf = new Map();
+    for (const label of ring.kinds.slice(0, 12)) {
+      const name = ring.meaningOf.get(label) ?? data.labels[label];
+      labelsOf.set(name, [...(labelsOf.get(name) ?? []), label]);
+    }
+    const shape = (label) =>
+      this.sample((g) => {
+        token(g, ring.shapeOf.get(label), 11, 8, 5);
+        g.fillStyle = ring.colourOf(label);
+        g.fill();
+      });
+    return [...labelsOf].map(([name, labels]) => {
+      const title = labels.map((label) => data.labels[label]).join(", ");
+      return make("div", { class: "dlst-key", title }, ...labels.map(shape), name);
+    });
   }
 
   logLegend(line, look) {
@@ -321,65 +346,64 @@ class Player {
       node = ring.chosen,
       state = ring.states?.[node];
     if (ring.picked) return this.fillPicked();
-    const facts = state ? ring.factsOf(node) : [],
-      verbs = state && this.live ? this.verbsOf(node, state) : [];
-    const shown = JSON.stringify([node, facts, verbs, this.problem, Boolean(this.waiting)]);
-    if (shown === this.shownFacts) return;
-    this.shownFacts = shown;
-    const hint = this.live
-      ? "Click a node to see its state and to inject faults. Shift-click a second node to cut or repair the link between them."
-      : "Click a node to see its state. To crash, isolate or restart nodes, open the player in a notebook with a running kernel.";
-    const children = !state
-      ? [make("legend", {}, "Node"), make("div", { class: "dlpl-hint" }, hint)]
-      : [
-          make("legend", {}, ring.recording.names[node]),
-          make(
-            "div",
-            { class: "dlpl-verbs" },
-            ...verbs.map(({ words, question }) => this.verbButton(words, question)),
-          ),
-          this.facts(facts),
-        ];
-    this.showChosen(children);
+    this.showVerbs(state && this.live ? this.verbsOf(node, state) : []);
+    this.showDetails(state ? ring.recording.names[node] : "Node", state ? ring.factsOf(node) : null);
   }
 
   /** Shows the selected message in the panel: its contents, and the available actions if it is in flight. */
   fillPicked() {
     const { ring, data } = this,
-      { recording, message } = ring.picked,
-      [title, pairs] = ring.describeMessage(message, recording);
+      { recording, message } = ring.picked;
     const under = ring.flying?.some((it) => it.message === message && !it.over) && recording === ring.recording,
       verbs = this.live && under ? data.messageVerbs : [];
-    const shown = JSON.stringify(["message", message, title, pairs, verbs, this.problem, Boolean(this.waiting)]);
-    if (shown === this.shownFacts) return;
-    this.shownFacts = shown;
     const about = { recording: data.recordings.indexOf(recording), message };
-    this.showChosen([
-      make("legend", {}, title),
-      make("div", { class: "dlpl-verbs" }, ...verbs.map((verb) => this.verbButton(verb, { verb, ...about }))),
-      this.facts(pairs),
-    ]);
+    this.showVerbs(verbs.map((verb) => ({ words: verb, question: { verb, ...about } })));
+    this.showDetails(...ring.describeMessage(message, recording));
+  }
+
+  /** Shows the buttons of the selection. They are replaced only if they differ, since that loses a click in progress. */
+  showVerbs(verbs) {
+    const { head } = this,
+      extendsBranch = this.data.byHand && head.position === head.course.last;
+    const shown = JSON.stringify(verbs);
+    if (shown !== this.shownVerbs) {
+      this.shownVerbs = shown;
+      this.verbs.replaceChildren(...verbs.map(({ words, question }) => this.verbButton(words, question)));
+    }
+    verbs.forEach(({ words, question }, i) => {
+      const button = this.verbs.children[i];
+      button.title = button.ariaLabel = extendsBranch ? words : `${words}: starts a new branch here`;
+      button.disabled = this.actions.some((action) => JSON.stringify(action) === JSON.stringify(question));
+    });
   }
 
   verbButton(words, question) {
-    const { head } = this,
-      extendsBranch = this.data.byHand && head.position === head.course.last;
-    return this.button(
-      words,
-      extendsBranch ? words : `${words}: starts a new branch here`,
-      () => this.ask(question),
-      this.waiting ? { disabled: true } : {},
+    return this.button(words, words, () => {
+      this.canvas.focus({ preventScroll: true }); // keep the keyboard focus when the button is removed
+      this.ask(question);
+    });
+  }
+
+  /** Shows the title and the (name, value) pairs of the selection. Without one, `pairs` is null. */
+  showDetails(title, pairs) {
+    const shown = JSON.stringify([title, pairs, this.problem, this.actions.length]);
+    if (shown === this.shownDetails) return;
+    this.shownDetails = shown;
+    const hint = this.live
+      ? "Click a node to see its state and to inject faults. Shift-click a second node to cut or repair the link between them."
+      : "Click a node to see its state. To crash, isolate or restart nodes, open the player in a notebook with a running kernel.";
+    // The details of one selection never shrink, so that the controls below them do not move with each event.
+    this.details.style.minHeight = title === this.chosenTitle.textContent ? `${this.details.offsetHeight}px` : "";
+    this.chosenTitle.textContent = title;
+    this.details.replaceChildren(
+      ...(this.actions.length ? [make("div", { class: "dlpl-hint" }, "waiting for the kernel…")] : []),
+      ...(this.problem ? [make("div", { class: "dlpl-problem", role: "alert" }, this.problem)] : []),
+      pairs ? this.facts(pairs) : make("div", { class: "dlpl-hint" }, hint),
     );
   }
 
   facts(pairs) {
     return make("dl", { class: "dlpl-facts" }, ...pairs.flatMap(([a, b]) => [make("dt", {}, a), make("dd", {}, b)]));
-  }
-
-  showChosen(children) {
-    if (this.waiting) children.push(make("div", { class: "dlpl-hint" }, "waiting for the kernel…"));
-    if (this.problem) children.push(make("div", { class: "dlpl-problem", role: "alert" }, this.problem));
-    this.chosenBox.replaceChildren(...children);
   }
 
   /** Returns the actions that a node's state allows, each as a label and a request to the kernel. */
@@ -435,9 +459,10 @@ class Player {
       if (this.ring.ratio !== (globalThis.devicePixelRatio || 1)) this.measure();
       this.ring.draw(this.head);
       this.strip.draw(this.head);
-      this.pool?.draw(this.data, this.head, this.ring.look, Boolean(this.waiting));
+      this.pool?.draw(this.data, this.head, this.ring.look, this.actions.length > 0);
       this.updateStatus();
       this.fillChosen();
+      this.model.get("onFrame")?.();
     }
     const restMs = this.model.get("restMs");
     if (!this.playing) this.last = undefined;
@@ -453,10 +478,15 @@ class Player {
     if (quiet) on = Math.max(on, (head.course.nextActivity(head.time) - head.time) * (1 - 0.5 ** (seconds / IDLE_HALF_LIFE)));
     if (!head.advance(on)) return;
     if (this.model.get("loops")) return head.seek(head.course.start);
-    const { stopped, idle } = this.data.branches[head.branch];
-    if (this.live && !this.data.byHand && !this.waiting && !stopped && !idle)
-      this.send({ do: "extend", branch: head.branch });
-    else if (!this.waiting) this.pause();
+    if (this.waiting) return;
+    if (this.canExtend) this.send({ do: "extend", branch: head.branch });
+    else this.pause();
+  }
+
+  /** Whether a kernel can record more of the current branch. */
+  get canExtend() {
+    const { stopped, idle } = this.data.branches[this.head.branch];
+    return this.live && !this.data.byHand && !stopped && !idle;
   }
 
   /** In manual mode, advances playback towards the event number `goal`, and pauses there. */
@@ -517,7 +547,7 @@ class Player {
 
   toggle() {
     if (this.playing) return this.pause();
-    if (this.head.time >= this.head.course.end && (!this.live || this.data.byHand)) this.head.seek(this.head.course.start);
+    if (this.head.time >= this.head.course.end && !this.canExtend) this.head.seek(this.head.course.start);
     this.playing = true;
     this.showPlaying();
     this.invalidate();
@@ -681,20 +711,24 @@ class Player {
 
   // -- the kernel ----------------------------------------------------------------------------------
 
-  /** Asks the kernel to apply an action to a node, link or message at the current position. */
+  /** Asks the kernel to apply an action to a node, link or message here. While the kernel is busy, the action waits. */
   ask(question) {
-    const { branch, position, time } = this.head;
-    if (this.waiting) return;
     this.pause();
-    this.canvas.focus({ preventScroll: true }); // keep the keyboard focus when the button is removed
-    this.send({ do: "act", branch, position, time, ...question });
+    this.actions.push(question);
+    if (!this.waiting) this.sendAction();
   }
 
-  /** Starts a branch with another rate of requests, and plays it. While the kernel is busy, the latest rate waits. */
+  /** Starts a branch with another rate of requests, and plays it. Of the rates that wait, only the latest counts. */
   setRate(rate) {
-    this.nextRate = this.waiting ? rate : undefined;
+    const sent = this.waiting?.do === "act" ? 1 : 0;
+    this.actions = this.actions.filter((action, i) => i < sent || action.verb !== "rate");
     this.ask({ verb: "rate", rate });
-    this.pool.slider.focus({ preventScroll: true });
+  }
+
+  sendAction() {
+    const { branch, position, time } = this.head;
+    this.pause();
+    this.send({ do: "act", branch, position, time, ...this.actions[0] });
   }
 
   send(question) {
@@ -730,22 +764,34 @@ class Player {
   answered(answer) {
     if (!this.waiting || answer.id !== this.waiting.id) return;
     clearTimeout(this.timeout);
-    const { do: what, position, verb } = this.waiting;
+    const request = this.waiting;
     this.waiting = null;
     this.problem = answer.problem ?? "";
     if (this.problem) {
+      if (request.do === "act") this.actions = []; // the later ones were meant to follow this one
       this.pause();
       if (this.ring.chosen < 0 && !this.ring.picked) this.ring.chosen = 0;
       if (this.panel.hidden) this.togglePanel();
-    } else if (what === "act") {
-      this.chooseBranch(answer.branch);
-      if (this.data.byHand) {
-        this.head.goTo(position);
-        this.glide(Infinity);
-      } else if (verb === "rate" && !this.playing && !matchMedia("(prefers-reduced-motion)").matches) this.toggle();
+    } else if (request.do === "act") {
+      this.actions.shift();
+      this.showResult(request, answer.branch);
     }
-    if (this.nextRate !== undefined) this.setRate(this.nextRate);
+    if (this.actions.length) this.sendAction();
     this.invalidate();
+  }
+
+  /** Goes to the result of an action, which is also where the next action that waits is applied. */
+  showResult({ position, verb }, branch) {
+    const { head } = this;
+    this.chooseBranch(branch);
+    if (!this.data.byHand) {
+      head.seek(Math.max(head.time, head.course.recording.start)); // the kernel rounds the time to nanoseconds
+      if (verb === "rate" && !this.playing && !matchMedia("(prefers-reduced-motion)").matches) this.toggle();
+    } else if (this.actions.length) head.goTo(head.course.last);
+    else {
+      head.goTo(position);
+      this.glide(Infinity);
+    }
   }
 
   close() {
@@ -761,8 +807,8 @@ class Player {
  *
  * The model has `get(name)`, `set(name, value)`, `save_changes()`, `on(name, act)` and `off(name, act)`, and the values
  * `payload`, `height`, `live`, `asked` and `answer`. With `loops`, playback starts again at its end. With `waits`, a
- * request has no timeout. `restMs` is a pause between two frames. Returns a cleanup function. `el.player` is
- * set for the site's live pages and for tests.
+ * request has no timeout. `restMs` is a pause between two frames, and `onFrame` is called after each. Returns a cleanup
+ * function. `el.player` is set for the site's live pages and for tests.
  */
 async function render({ model, el }) {
   const known = new Map();

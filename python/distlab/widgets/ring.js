@@ -116,15 +116,18 @@ class Ring {
       const w = clamp(0.4 * width, 280, width - 360);
       this.logArea = { x: width - w, y: 0, w, h: height };
       ring.w = width - w;
-    } else if (rows && height > 300) {
+    } else if (rows && height > 200) {
       const h = Math.min(rows * (recording.joined ? 24 : 32) + 36, 0.45 * height);
       this.logArea = { x: 0, y: height - h, w: width, h };
       ring.h = height - above - h;
     }
     this.hashArea = null;
-    if (recording.rings.length) {
+    if (recording.rings.length && width > 1.4 * height) {
       ring.w = 0.7 * width;
       this.hashArea = { ...ring, x: ring.w, w: width - ring.w };
+    } else if (recording.rings.length) {
+      ring.h *= 0.55;
+      this.hashArea = { ...ring, y: above + ring.h, h: height - above - ring.h };
     }
     this.columns = this.columnsOf.get(recording);
     if (this.columns) return this.layOutColumns(recording, ring);
@@ -430,7 +433,7 @@ class Ring {
       const w = g.measureText(text).width,
         left = x + r + 5 + w > this.center.x * 2 ? x - r - 5 - w : x + r + 5;
       const box = { x: left, y: y - 7, w, h: 14 };
-      const hits = (it) => box.x < it.x + it.w && it.x < box.x + box.w && box.y < it.y + it.h && it.y < box.y + box.h;
+      const hits = (other) => overlap(box, other);
       if (
         taken.some(hits) ||
         this.nodes.some((it) => it && hits({ x: it.x - it.r - 8, y: it.y - it.r - 8, w: 2 * it.r + 16, h: 2 * it.r + 16 }))

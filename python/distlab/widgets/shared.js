@@ -94,6 +94,9 @@ const number = (value) => value.toLocaleString("en");
 
 const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
 
+/** Returns whether two boxes, each with `x`, `y`, `w` and `h`, overlap. */
+const overlap = (a, b) => a.x < b.x + b.w && b.x < a.x + a.w && a.y < b.y + b.h && b.y < a.y + a.h;
+
 // --- themes --------------------------------------------------------------------------------------------------------
 
 const LIGHT = {
@@ -255,7 +258,7 @@ function enclose(el, picture, css, height) {
   // The attribute keeps JupyterLab from handling the view's keys as its own shortcuts.
   const host = make("div", { class: "distlab-picture", "data-lm-suppress-shortcuts": "true" }),
     tall = typeof height === "number" ? `${height}px` : height;
-  host.style.cssText = `all:initial;direction:ltr;display:block;visibility:inherit;height:${tall}`;
+  host.style.cssText = `all:initial;direction:ltr;display:block;visibility:inherit;--height:${tall};height:${tall}`;
   host.attachShadow({ mode: "open" }).append(make("style", {}, css), picture);
   Object.assign(el.style, { flex: "1 1 auto", minWidth: "0" }); // shares the width of a box of widgets
   el.replaceChildren(make("style", {}, GROUND), host);

@@ -346,6 +346,64 @@ def test_playing_past_the_end_extends_the_recording_in_the_kernel(live):
     assert driven.errors == []
 
 
+def test_clicks_wait_for_a_busy_kernel_and_build_on_each_other(live):
+    driven = live(dl.player(raft(), until="0.4s"))
+    driven.seek(0.4)
+    driven.ask("(p.speed = 1, p.toggle(), 0)")
+    driven.page.wait_for_function("model.asks?.do === 'extend'")
+    driven.seek(0.3000000006)  # the kernel rounds this up
+    for node in ("n0", "n1"):
+        driven.page.mouse.click(*driven.node_at(node))
+        driven.settle()
+        driven.page.locator(".dlpl-verbs button").get_by_text("crash").click(timeout=5_000)
+    assert [driven.relay().get("node") for _ in range(3)] == [None, "n0", "n1"]
+    assert driven.ask("r.states.slice(0, 3).map((state) => state.up)") == [False, False, True]
+
+
+def test_a_slow_click_during_playback_is_not_lost(live):
+    driven = live(dl.player(raft(), until="1s"))
+    driven.seek(0.5)
+    driven.page.mouse.click(*driven.node_at("n0"))
+    driven.ask("(p.toggle(), 0)")
+    driven.page.locator(".dlpl-verbs button").get_by_text("crash").click(delay=300, timeout=5_000)
+    assert driven.page.evaluate("model.asks?.verb") == "crash"
+
+
+def test_play_starts_again_at_the_end_of_a_run_without_further_events(live):
+    synod = dl.Synod()
+    synod.propose("p0", "tea")
+    driven = live(dl.player(synod, until="1min"))
+    driven.seek(60)
+    assert driven.ask("(p.toggle(), h.time)") == 0
+
+
+def test_on_a_phone_the_logs_stay_and_the_panel_is_whole(live):
+    driven = live(dl.player(raft(), until="0.6s", height=540))
+    driven.page.set_viewport_size({"width": 390, "height": 664})
+    driven.seek(0.5)
+    driven.settle()
+    driven.page.mouse.click(*driven.node_at("n0"))
+    driven.page.locator(".dlpl-verbs button").get_by_text("crash").click()
+    driven.relay()
+    assert driven.ask("r.logArea.h") > 150
+    assert driven.ask("[p.panel, p.root].map((box) => box.scrollHeight - box.clientHeight)") == [0, 0]
+
+
+def test_a_player_in_a_frame_takes_the_keyboard_only_after_a_click(browser, show):
+    page = browser.new_page()
+    page.set_content("<input autofocus><iframe width=900 height=600></iframe>")
+    page.locator("input").focus()
+    page.locator("iframe").evaluate("(frame, text) => { frame.srcdoc = text; }", show.to_html())
+    frame = page.frame_locator("iframe")
+    frame.locator(READY).wait_for(state="attached")
+    page.keyboard.type("a b")
+    assert page.input_value("input") == "a b"
+    frame.locator(".dlst-stage canvas").click(position={"x": 5, "y": 5})
+    page.keyboard.press("Space")
+    frame.get_by_role("button", name="Pause (space)").wait_for()
+    page.close()
+
+
 def test_a_failed_action_shows_its_error(live):
     driven = live(dl.player(raft(), until="0.4s"))
     driven.seek(0.3)

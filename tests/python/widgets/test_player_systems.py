@@ -1,6 +1,7 @@
 """What the player shows of single systems: a pool's rate, Dynamo's ring, the narration, and the still image."""
 
 import bisect
+import itertools
 import math
 
 import matplotlib.pyplot as plt
@@ -8,6 +9,8 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab.widgets._finished import TraceRecording
+from distlab.widgets._recording import LOST
 from distlab.widgets._systems.hash_ring import ring_picture
 from distlab.widgets._systems.pool import rate_change, responses
 from support.pictures import launched
@@ -169,3 +172,75 @@ def test_in_a_laptops_notebook_messages_have_room_and_dynamo_has_a_ring(browser,
         with_ring = driven.ink()
         driven.ask("(r.recording.rings = [null], r.draw(h))")
         assert with_ring > driven.ink() + 5_000
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["recorded", "from the trace"])
+def test_lost_messages_have_the_names_of_the_others(is_finished):
+    raft = dl.Raft(3, seed=1, trace="full").at("0.4s").isolate("leader").run(until="0.6s")
+    recording = TraceRecording(raft, 10_000) if is_finished else dl.player(raft, start=0)._branches[0].recording
+    labels, texts = list(recording.tables.labels), list(recording.tables.texts)
+    appends = [message for message in recording._messages if labels[message.label] == "append_entries"]
+    assert any(message.state == LOST for message in appends)
+    assert {texts[message.meaning] for message in appends} == {"AppendEntries"}
+
+
+SCHEDULES = {
+    "a fault": lambda raft: raft.at("1s").pause("n1").at("4s").crash("n0"),
+    "code": lambda raft: raft.at("4s").do(lambda cluster: cluster.crash("n0")),
+}
+
+
+@pytest.mark.parametrize("schedule", SCHEDULES)
+def test_a_recording_includes_the_last_scheduled_fault(schedule):
+    raft = dl.Raft(3, seed=1).run_for("0.5s")
+    raft.workload(rate=100)
+    SCHEDULES[schedule](raft)
+    show = dl.player(raft)
+    assert not show.cluster("4.1s").up("n0")
+    assert "scheduled" not in show.payload["hint"]
+
+
+@pytest.mark.parametrize(("time", "limit"), [("3 s", {"until": "1s"}), ("3 s", {"events": 50}), ("9000 s", {})])
+def test_a_recording_that_ends_before_a_fault_says_so(time, limit):
+    raft = dl.Raft(3, seed=1)
+    raft.at(time).crash("n0")
+    show = dl.player(raft, **limit)
+    assert show._branches[0].recording.position <= limit.get("events", 3_000)
+    assert show.payload["hint"].startswith("The recording ends before what is scheduled for ")
+    assert not limit or not show.extend("3s").payload["hint"]
+
+
+@pytest.mark.slow
+def test_a_legend_has_each_name_once(browser, tmp_path):
+    shop = dl.Dynamo(3, seed=1)
+    with opening(browser, tmp_path) as opened:
+        for cluster, until, name in [(pool(rate=50), "0.2s", "response"), (shop, "3s", "gossip")]:
+            names = opened(dl.player(cluster, until=until)).page.locator(".dlpl-kinds > *").all_inner_texts()
+            assert names.count(name) == 1
+            assert "ok" not in names
+
+
+WRITTEN_BOXES = """(() => {
+  const boxes = [], write = r.write;
+  r.write = (text, x, y, ...style) => {
+    write.call(r, text, x, y, ...style);
+    const { actualBoundingBoxLeft: left, actualBoundingBoxRight: right } = r.g.measureText(text);
+    boxes.push([text, x - left, x + right, y]);
+  };
+  r.draw(h);
+  return boxes;
+})()"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("width", [358, 820, 1366])
+def test_the_labels_of_dynamo_are_whole_and_apart(browser, tmp_path, width):
+    shop = dl.Dynamo(5, seed=1)
+    shop.workload(rate=100, keys=5, until="0.3s")
+    with opening(browser, tmp_path) as opened:
+        driven = opened(dl.player(shop, until="0.4s"), viewport={"width": width, "height": 560})
+        boxes = driven.ask(WRITTEN_BOXES)
+    assert {text for text, *_ in boxes} >= {f"k{key}" for key in range(5)}
+    assert not any(text.endswith("…") for text, *_ in boxes)
+    for (first, left, right, y), (second, other_left, other_right, other_y) in itertools.combinations(boxes, 2):
+        assert right <= other_left or other_right <= left or abs(y - other_y) >= 10, (first, second)

@@ -63,6 +63,8 @@ def _vocabulary(part: Cluster) -> Vocabulary:
 def meaning(cluster: Cluster, node: str, label: str) -> str:
     """Return the name of a kind of message that a node sends or receives; empty if that is its label."""
     name = _vocabulary(_part_of(cluster, node)).message(node, label, None).name
+    if name == "ok":  # only the contents tell whether a response is a success
+        name = "response"
     return "" if name == label else name
 
 
