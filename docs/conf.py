@@ -18,6 +18,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).parent / "tools"))
 
 from live_pages import FIRST_CODE, player_code, write_page
+from topics import topics
 
 from distlab.notebooks._manual import RUNNABLE
 from page_pictures import all_pictures, pictures_in
@@ -39,10 +40,10 @@ html_theme = "furo"
 html_title = "distlab"
 html_static_path = ["style"]
 html_css_files = ["manual.css"]
+html_js_files = ["manual.js"]
 html_additional_pages = {"index": "index.html"}
 html_copy_source = False
 html_show_sphinx = False
-html_show_search_summary = False  # summaries need fetch(), which file:// pages cannot use
 html_math_renderer = "mathml"
 copybutton_prompt_text = r">>> |\.\.\. |\$ "
 copybutton_prompt_is_regexp = True
@@ -115,6 +116,13 @@ def link_course(app: Any, name: str, source: list[str]) -> None:
         source[0] = json.dumps(notebook)
     else:
         source[0] = source[0].replace("\n", f"\n\n{text}\n", 1)
+
+
+def fill_templates(app: Any, name: str, template: str, context: dict[str, Any], doctree: Any) -> None:
+    """Tell the menu whether the site starts with a live cluster, and give the search the topics of the pages."""
+    context["has_live_cluster"] = app.tags.has("course")
+    if name == "search":
+        context["topics"] = json.dumps(topics(cache(app.builder.indexer.lang.stem)), separators=(",", ":"))
 
 
 def add_players(app: Any, name: str, source: list[str]) -> None:
@@ -308,6 +316,7 @@ def setup(app: Any) -> None:
     app.connect("doctree-read", tidy_up)
     app.connect("missing-reference", find_object)
     app.connect("doctree-resolved", link_names)
+    app.connect("html-page-context", fill_templates)
     app.connect("build-finished", write_pictures)
     app.add_html_math_renderer(
         "mathml",
