@@ -8,6 +8,7 @@ import io
 import json
 import linecache
 import os
+import re
 import sys
 import traceback
 import types
@@ -15,14 +16,19 @@ from collections.abc import Callable
 from importlib.machinery import ModuleSpec, PathFinder
 from typing import Any
 
+from pyodide.ffi import JsException
+
 import distlab as dl
 
-OUTPUT_LIMIT = 20_000
-"""The number of characters that are shown of a run's output, from its end."""
+OUTPUT_LIMIT = 10_000
+"""The number of characters that are shown from the start of a long output, and from its end."""
+
+_PROMPT = re.compile(r"\s*(>>>|\.\.\.)( |$)")
 
 _main = sys.modules["__main__"] = types.ModuleType("__main__")
 _main.dl = dl
 _shown: dl.widgets.Player | None = None
+_made: dl.widgets.Player | None = None  # the last player of the present run
 _runs = 0
 
 
@@ -34,21 +40,47 @@ class PackageFinder:
 
     def find_spec(self, name: str, path: list[str] | None = None, target: object = None) -> ModuleSpec | None:
         """Find a module that no other finder has found."""
-        if path is not None or not self._install(name):
-            return None
+        try:
+            if path is not None or not self._install(name):
+                return None
+        except JsException as error:  # an ImportError would be taken for a package that is not installed
+            raise ConnectionError(error.message) from None
         PathFinder.invalidate_caches()
         return PathFinder.find_spec(name)
 
 
-class _Tail(io.StringIO):
-    """Keeps the end of the output, so that an endless loop that prints cannot fill the memory."""
+class _Output(io.StringIO):
+    """Keeps the start and the end of the output, so that an endless loop that prints cannot fill the memory."""
+
+    _start = ""  # it is set once the output is too long; the buffer then has the end
+    _omitted_lines = 0
 
     def write(self, text: str) -> int:
         super().write(text)
-        if self.tell() > 2 * OUTPUT_LIMIT:
-            super().__init__(f"[earlier output is left out]\n{self.getvalue()[-OUTPUT_LIMIT:]}")
-            self.seek(0, io.SEEK_END)
+        if self.tell() > 10 * OUTPUT_LIMIT:
+            self._shorten()
         return len(text)
+
+    def _shorten(self) -> None:
+        """Drop the middle of the output, in whole lines unless they are very long."""
+        text = self.getvalue()
+        first = 0 if self._start else text.rfind("\n", 0, OUTPUT_LIMIT) + 1 or OUTPUT_LIMIT
+        last = text.find("\n", -OUTPUT_LIMIT, -1) + 1 or len(text) - OUTPUT_LIMIT
+        self._start, self._omitted_lines = (
+            self._start or text[:first],
+            self._omitted_lines + text.count("\n", first, last),
+        )
+        super().__init__(text[last:])
+        self.seek(0, io.SEEK_END)
+
+    def shown(self) -> str:
+        """Return the output, with a line in place of the omitted part."""
+        if self.tell() > (OUTPUT_LIMIT if self._start else 2 * OUTPUT_LIMIT):
+            self._shorten()
+        if not self._start:
+            return self.getvalue()
+        omitted = {0: "part of a line", 1: "1 line"}.get(self._omitted_lines, f"{self._omitted_lines:,} lines")
+        return "\n".join([self._start.removesuffix("\n"), f"[{omitted} omitted]", self.getvalue()])
 
 
 def start(install: Callable[[str], bool]) -> None:
@@ -56,6 +88,19 @@ def start(install: Callable[[str], bool]) -> None:
     sys.meta_path.append(PackageFinder(install))
     os.environ["MPLBACKEND"] = "agg"
     builtins.input = _refuse_input
+    _watch_players()
+
+
+def _watch_players() -> None:
+    """Note each new player, since the code need not keep it in a variable."""
+    initialize = dl.widgets.Player.__init__
+
+    def initialize_and_note(player: dl.widgets.Player, *arguments: Any) -> None:
+        global _made
+        initialize(player, *arguments)
+        _made = player
+
+    dl.widgets.Player.__init__ = initialize_and_note
 
 
 def _refuse_input(prompt: object = "") -> str:
@@ -74,22 +119,53 @@ def handle(request: str) -> str:
 
 def _run(code: str) -> dict[str, Any]:
     """Execute code as a notebook's cell. Return its output, its figures, and the last player that it has made."""
-    global _shown
-    older, reply, output = [*_players()], {}, _Tail()
+    global _shown, _made
+    _made, reply, output = None, {}, _Output()
     with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
         try:
-            value = _evaluate(code)
-            made = [player for player in _players() if player not in older]
+            reply["code"] = _without_prompts(code)
+            value = _evaluate(reply["code"])
             if isinstance(value, dl.widgets.Player):
-                made.append(value)
+                _made = value
             elif value is not None and not type(value).__module__.startswith("matplotlib"):
                 print(repr(value))
             reply["figures"] = _figures()
-            if made:
-                reply["payload"], _shown = made[-1].payload, made[-1]
+            if _made is not None:
+                reply["payload"], _shown = _made.payload, _made
         except BaseException as error:
-            reply["error"] = _explain(error)
-    return reply | {"output": output.getvalue()}
+            reply |= {"error": _explain(error), "isStopped": isinstance(error, KeyboardInterrupt)}
+        finally:
+            if pyplot := sys.modules.get("matplotlib.pyplot"):
+                pyplot.close("all")
+    return reply | {"output": output.shown()}
+
+
+def _without_prompts(code: str) -> str:
+    """Return code without the prompts of pasted examples. As in a doctest, their output ends at an empty line.
+
+    The output becomes comments, and the editor shows the result, so that no line is skipped unseen.
+    """
+    if not _fails_at_prompt(code):
+        return code
+    lines, is_example = [], False
+    for line in code.split("\n"):
+        prompt = _PROMPT.match(line)
+        if prompt and (is_example or prompt[1] == ">>>"):
+            lines.append(line[prompt.end() :])
+            is_example = True
+        else:
+            is_example = is_example and bool(line.strip())
+            lines.append(f"# {line}" if is_example else line)
+    return "\n".join(lines)
+
+
+def _fails_at_prompt(code: str) -> bool:
+    """Return whether a prompt keeps code from being parsed. One in a docstring does not."""
+    try:
+        ast.parse(code)
+    except SyntaxError as error:
+        return (error.text or "").lstrip().startswith(">>>")
+    return False
 
 
 def _evaluate(code: str) -> object:
@@ -104,20 +180,13 @@ def _evaluate(code: str) -> object:
     return last and eval(compile(ast.Expression(last.value), name, "eval"), vars(_main))
 
 
-def _players() -> list[dl.widgets.Player]:
-    return [value for value in vars(_main).values() if isinstance(value, dl.widgets.Player)]
-
-
 def _figures() -> list[str]:
-    """Close the open figures, and return them as PNG files in base64."""
+    """Return the open figures as PNG files in base64."""
     if (pyplot := sys.modules.get("matplotlib.pyplot")) is None:
         return []
     files = {number: io.BytesIO() for number in pyplot.get_fignums()}
-    try:
-        for number, file in files.items():
-            pyplot.figure(number).savefig(file, format="png", bbox_inches="tight")
-    finally:
-        pyplot.close("all")
+    for number, file in files.items():
+        pyplot.figure(number).savefig(file, format="png", bbox_inches="tight")
     return [base64.b64encode(file.getvalue()).decode() for file in files.values()]
 
 

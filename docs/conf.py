@@ -122,7 +122,7 @@ def fill_templates(app: Any, name: str, template: str, context: dict[str, Any], 
     """Tell the menu whether the site starts with a live cluster, and give the search the topics of the pages."""
     context["has_live_cluster"] = app.tags.has("course")
     if name == "search":
-        context["topics"] = json.dumps(topics(cache(app.builder.indexer.lang.stem)), separators=(",", ":"))
+        context["topics"] = json.dumps(topics())
 
 
 def add_players(app: Any, name: str, source: list[str]) -> None:

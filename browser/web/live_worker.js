@@ -41,7 +41,10 @@ function unpack(pyodide, archive) {
   }
 }
 
-/** Downloads and unpacks the package that has a module. Returns whether there is one. An import cannot wait for a promise. */
+/**
+ * Downloads and unpacks the package that has a module. Returns whether there is one, and throws if its download fails.
+ * An import cannot wait for a promise.
+ */
 function install(pyodide, module) {
   const found = Object.values(pyodide.lockfile.packages).find(({ imports }) => imports.includes(module));
   if (!found) return false;
@@ -53,7 +56,7 @@ function install(pyodide, module) {
   try {
     request.send();
   } catch {}
-  if (request.response?.byteLength !== found.size) return (tell("missing", brokenDownload(url)), false);
+  if (request.response?.byteLength !== found.size) throw new Error(brokenDownload(url));
   unpack(pyodide, request.response);
   return true;
 }
@@ -79,6 +82,6 @@ addEventListener("message", async ({ data, ports: [port] }) => {
   try {
     port.postMessage(JSON.parse(await call(handle, JSON.stringify(data))));
   } catch (error) {
-    port.postMessage({ error: error.type ?? error.message });
+    port.postMessage({ error: error.type ?? error.message, isStopped: error.type === "KeyboardInterrupt" });
   }
 });

@@ -52,11 +52,13 @@ def write_page(path: Path, site: Path, code: str, *, is_first: bool = False) -> 
     exec(statements, names)
     # The query keeps a browser from using the worker of an earlier version of the site.
     version = hashlib.sha256(b"".join(file.read_bytes() for file in sorted(WEB.iterdir()))).hexdigest()[:8]
-    worker = f"{'../' * (len(path.relative_to(site).parts) - 1)}course/pyodide/live_worker.js?{version}"
+    root = "../" * (len(path.relative_to(site).parts) - 1)
+    worker = f"{root}course/pyodide/live_worker.js?{version}"
+    footer = f'<footer><a href="{root}index.html">Live cluster</a></footer>'  # for a page outside its frame
     settings = {"code": code, "payload": eval(last, names).payload, "worker": worker, "startsPython": is_first}
     scripts = [(WEB / name).read_text(encoding="utf-8") for name in ("failures.js", "supervisor.js", "live.js")]
     text = Template((WEB / "live.html").read_text(encoding="utf-8")).substitute(
-        FIRST_PARTS if is_first else dict.fromkeys(FIRST_PARTS, ""),
+        FIRST_PARTS if is_first else {"header": "", "buttons": "", "footer": footer},
         settings=json.dumps(settings, separators=(",", ":")).replace("<", "\\u003c"),
         script="\n".join([source("player.js"), "{", *scripts, "}"]),  # the braces keep their names apart
     )

@@ -120,6 +120,16 @@ class LivePage:
     def player(self, expression):
         return self.frame.evaluate(f"() => {PLAYER}.{expression}")
 
+    @property
+    def status(self):
+        return self.frame.locator("#status").inner_text()
+
+    @property
+    def stale_note(self):
+        """The visible note that the player is not the result of the code, or an empty string."""
+        note = self.frame.locator("#stale")
+        return note.inner_text() if note.is_visible() else ""
+
     def started(self):
         self.wait("document.getElementById('status').textContent.includes('ready')")
         return self
