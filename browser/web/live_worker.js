@@ -1,6 +1,7 @@
 // The worker of a live page: Python with distlab and numpy alone. Other packages are downloaded when code imports them.
 
 const FIRST_PACKAGES = ["numpy", "distlab"];
+const installed = new Set(FIRST_PACKAGES);
 
 /** Returns the contents of a zstd file. They pass through Python in pieces, since its memory never shrinks. */
 function decompress(pyodide, archive) {
@@ -41,13 +42,18 @@ function unpack(pyodide, archive) {
   }
 }
 
-/**
- * Downloads and unpacks the package that has a module. Returns whether there is one, and throws if its download fails.
- * An import cannot wait for a promise.
- */
+/** Installs the package that has a module. Returns whether there is one, and throws if a download fails. */
 function install(pyodide, module) {
   const found = Object.values(pyodide.lockfile.packages).find(({ imports }) => imports.includes(module));
-  if (!found) return false;
+  if (found) installPackage(pyodide, found);
+  return Boolean(found);
+}
+
+/** Downloads and unpacks a package. The request is synchronous, since an import cannot wait for a promise. */
+function installPackage(pyodide, found) {
+  if (installed.has(found.name)) return;
+  // Its requirements come first: an import that has failed halfway cannot be repeated.
+  for (const name of found.depends) installPackage(pyodide, pyodide.lockfile.packages[name]);
   const url = `${FOLDER}${found.file_name}?${found.sha256}`,
     request = new XMLHttpRequest();
   tell("installing", found.name);
@@ -58,7 +64,7 @@ function install(pyodide, module) {
   } catch {}
   if (request.response?.byteLength !== found.size) throw new Error(brokenDownload(url));
   unpack(pyodide, request.response);
-  return true;
+  installed.add(found.name);
 }
 
 const started = loadPyodide({ packages: [], archives: FIRST_PACKAGES }).then(async (pyodide) => {

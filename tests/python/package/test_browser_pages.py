@@ -368,7 +368,7 @@ def test_the_lack_of_a_leader_is_told_only_until_the_election(page, host):
 
 def test_a_failed_download_is_named_and_a_failed_run_leaves_no_figure(page, host):
     live, plot = first_page(page, host).started(), "raft.run_for('1s').plot()"
-    for package in ("matplotlib", "kiwisolver"):  # the second fails in the middle of the import of the first
+    for package in ("kiwisolver", "matplotlib"):  # matplotlib imports the other
         (archive,) = SITE.glob(f"course/pyodide/{package}-[0-9]*")
         with host.withholding(archive.relative_to(SITE).as_posix()):
             text = live.run(plot)
