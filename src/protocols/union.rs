@@ -205,8 +205,17 @@ macro_rules! protocols {
             fn response_while_paused(msg: &AnyMsg) -> Option<AnyMsg> {
                 match msg { $(AnyMsg::$Variant(msg) => $module::Node::response_while_paused(msg).map(AnyMsg::$Variant),)* }
             }
-            fn retransmission_timeouts(msg: &AnyMsg) -> Option<[distlab_sim::Time; 2]> {
-                match msg { $(AnyMsg::$Variant(msg) => $module::Node::retransmission_timeouts(msg),)* }
+            fn segment(msg: &AnyMsg) -> Option<distlab_sim::Segment> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::segment(msg),)* }
+            }
+            fn reset_of(msg: &AnyMsg) -> Option<AnyMsg> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::reset_of(msg).map(AnyMsg::$Variant),)* }
+            }
+            fn has_aborted(&self, msg: &AnyMsg) -> bool {
+                match (self, msg) {
+                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) => node.has_aborted(msg),)*
+                    _ => false,
+                }
             }
             fn has_workers(&self) -> bool {
                 match self { $(Self::$Variant(node) => node.has_workers(),)* }

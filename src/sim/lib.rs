@@ -95,6 +95,7 @@ pub use {
     interface::serving::Statement,
     interface::wrap::{Wrap, converting},
     machine::interruption,
+    network::tcp::{Segment, syn_timeout},
     recorders::history::OpRef,
     recorders::marks::{Mark, MarkKind, Marks},
     recorders::payloads::Payloads,

@@ -30,10 +30,18 @@ KINDS: Mapping[str, str] = {
 SYNONYMS = dict.fromkeys(("get", "gets", "r"), "read")
 SYNONYMS |= dict.fromkeys(("write", "set", "replace", "w"), "update")
 SYNONYMS |= dict.fromkeys(("rmw", "readmodifywrite", "swap"), "read_modify_write")
-# HTTP methods read if they are safe (RFC 9110, section 9.2.1, and the registry of methods), and otherwise update.
-SYNONYMS |= dict.fromkeys(("head", "options", "trace", "propfind", "report", "search", "query", "pri"), "read")
-SYNONYMS |= dict.fromkeys(("put", "post", "patch", "delete", "connect", "purge"), "update")
-SYNONYMS |= dict.fromkeys(("proppatch", "mkcol", "copy", "move", "lock", "unlock"), "update")
+
+SAFE_METHODS = ("GET", "HEAD", "OPTIONS", "TRACE", "PROPFIND", "REPORT", "SEARCH", "QUERY", "PRI")
+"""The HTTP methods that only read (RFC 9110, section 9.2.1, and the registry of methods)."""
+
+UNSAFE_METHODS = (
+    *("PUT", "POST", "PATCH", "DELETE", "CONNECT", "PURGE"),
+    *("PROPPATCH", "MKCOL", "COPY", "MOVE", "LOCK", "UNLOCK"),
+)
+"""The other HTTP methods, which update."""
+
+SYNONYMS |= dict.fromkeys(map(str.lower, SAFE_METHODS), "read")
+SYNONYMS |= dict.fromkeys(map(str.lower, UNSAFE_METHODS), "update")
 
 _ALLOWED = "text or an integer"
 

@@ -36,7 +36,8 @@
 //! - Only a proxy opens connections, and only its messages are retransmitted. Its clients make no handshake, and a
 //!   retransmission timeout does not grow with the round-trip time.
 //! - A balancer finds the forwards that a crash or the network has lost with a periodic audit, which takes the place
-//!   of TCP's keep-alive probes. The operating system of a killed server refuses forwards at once.
+//!   of TCP's keep-alive probes. A proxy sends none, as is the default of both programs. The operating system of a
+//!   killed server refuses forwards at once.
 //! - A server works for a client that has left, unless it drops expired requests. Only a balancer cancels a forward,
 //!   when other servers have served its request.
 //! - The servers of a tied request cancel each other's copies through the balancer, which takes two messages, not one.
@@ -79,7 +80,7 @@ use distlab_components::store;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::joining::{CallResult, Milestone, parse_request, request_list, split_request};
 use distlab_sim::{
-    Cx, Json, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Time, Value,
+    Cx, Json, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Segment, Status, Value,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Failure, Msg, Reply, Timer};
@@ -88,13 +89,6 @@ pub use plain::PlainPool;
 use resharding::Mover;
 use server::{ForwardId, Server};
 use stages::Stage;
-
-/// Linux's first retransmission timeouts: of a handshake, and of data once it has measured a short round trip.
-const SYN_TIMEOUT: Time = 1_000_000_000;
-const DATA_TIMEOUT: Time = 200_000_000;
-
-/// The time in which the loss of a response is noticed, since the packet that closes its connection follows it.
-const CLOSE_TIMEOUT: Time = 10_000_000;
 
 /// A node of a load-balanced service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -196,16 +190,29 @@ impl Protocol for Node {
         if let Self::Server(server) = self { server.work_ended_by(*timer) } else { Vec::new() }
     }
 
-    fn retransmission_timeouts(msg: &Msg) -> Option<[Time; 2]> {
-        match msg {
-            // The proxy itself repeats the handshake of a request, until its own timeout.
-            Msg::Connect(_) | Msg::Connected(_) | Msg::Audit { .. } | Msg::Holding { .. } => None,
-            Msg::ProbeConnect(_) | Msg::ProbeConnected(_) => Some([SYN_TIMEOUT; 2]),
-            Msg::Finished { .. } | Msg::Response { .. } | Msg::Alive(_) => {
-                Some([CLOSE_TIMEOUT, DATA_TIMEOUT])
-            }
-            _ => Some([DATA_TIMEOUT; 2]),
-        }
+    fn segment(msg: &Msg) -> Option<Segment> {
+        Some(match msg {
+            Msg::Connect(_) => Segment::Connect,
+            // HAProxy completes the handshake of a check only with its request, so a plain check never does.
+            Msg::Connected(_) | Msg::ProbeConnect(_) | Msg::ProbeConnected(_) => Segment::Handshake,
+            Msg::Probe(_) => Segment::FirstData,
+            Msg::Finished { .. } | Msg::Response { .. } | Msg::Alive(_) => Segment::LastData,
+            Msg::Audit { .. } | Msg::Holding { .. } => Segment::KeepAlive,
+            _ => Segment::Data,
+        })
+    }
+
+    fn reset_of(msg: &Msg) -> Option<Msg> {
+        let (incarnation, id) = match *msg {
+            Msg::Forward(Forward { incarnation, id, .. }) => (incarnation, id),
+            Msg::Probe(round) => (OF_PROBE, round),
+            _ => return None,
+        };
+        Some(Msg::Finished { incarnation, id, failure: Some(Failure::Reset), body: Value::Null })
+    }
+
+    fn has_aborted(&self, msg: &Msg) -> bool {
+        matches!(self, Self::Balancer(balancer) if balancer.has_aborted(msg))
     }
 
     /// Returns `true`, because messages carry incarnation numbers, which the model checker must then track.

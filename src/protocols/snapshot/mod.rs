@@ -342,8 +342,14 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     fn response_while_paused(msg: &Msg<P>) -> Option<Msg<P>> {
         msg.application().and_then(P::response_while_paused).map(Msg::App)
     }
-    fn retransmission_timeouts(msg: &Msg<P>) -> Option<[distlab_sim::Time; 2]> {
-        msg.application().and_then(P::retransmission_timeouts)
+    fn segment(msg: &Msg<P>) -> Option<distlab_sim::Segment> {
+        msg.application().and_then(P::segment)
+    }
+    fn reset_of(msg: &Msg<P>) -> Option<Msg<P>> {
+        msg.application().and_then(P::reset_of).map(Msg::App)
+    }
+    fn has_aborted(&self, msg: &Msg<P>) -> bool {
+        msg.application().is_some_and(|msg| self.inner.has_aborted(msg))
     }
     fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: Crash) {
         cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_crash(cx, crash));

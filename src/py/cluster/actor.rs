@@ -485,8 +485,14 @@ impl Protocol for Actor {
     fn response_while_paused(msg: &Msg) -> Option<Msg> {
         builtin_message(msg).and_then(AnyNode::response_while_paused).map(Msg::Builtin)
     }
-    fn retransmission_timeouts(msg: &Msg) -> Option<[distlab_sim::Time; 2]> {
-        builtin_message(msg).and_then(AnyNode::retransmission_timeouts)
+    fn segment(msg: &Msg) -> Option<distlab_sim::Segment> {
+        builtin_message(msg).and_then(AnyNode::segment)
+    }
+    fn reset_of(msg: &Msg) -> Option<Msg> {
+        builtin_message(msg).and_then(AnyNode::reset_of).map(Msg::Builtin)
+    }
+    fn has_aborted(&self, msg: &Msg) -> bool {
+        matches!((self.core(), builtin_message(msg)), (Self::Builtin(node), Some(msg)) if node.has_aborted(msg))
     }
     fn is_background_timer(&self, timer: &Timer) -> bool {
         matches!((self.core(), timer), (Self::Builtin(node), Timer::Builtin(timer)) if node.is_background_timer(timer))

@@ -236,10 +236,22 @@ pub trait Protocol: Data {
     fn parent_kind(_msg: &Self::Msg) -> Option<&'static str> {
         None
     }
-    /// For nodes that use TCP: returns the time until a lost `msg` is sent again, and the next such time, which then doubles.
+    /// For nodes that use TCP: returns the part that `msg` plays in its connection.
     #[doc(hidden)]
-    fn retransmission_timeouts(_msg: &Self::Msg) -> Option<[crate::Time; 2]> {
+    fn segment(_msg: &Self::Msg) -> Option<crate::Segment> {
         None
+    }
+    /// For nodes that use TCP: returns the message that tells the sender of `msg` that its connection has broken. It
+    /// comes from the receiver after a reset, and from the sender itself once TCP gives up.
+    #[doc(hidden)]
+    fn reset_of(_msg: &Self::Msg) -> Option<Self::Msg> {
+        None
+    }
+    /// For nodes that use TCP: returns `true` if the node has aborted the connection of its own `msg`, which is then
+    /// not sent again.
+    #[doc(hidden)]
+    fn has_aborted(&self, _msg: &Self::Msg) -> bool {
+        false
     }
     /// Returns `true` if the node adds [`Cx::extra_work`] to its requests, so that a slowdown adds no time to its inputs.
     #[doc(hidden)]

@@ -4,7 +4,9 @@ import re
 import statistics
 
 import distlab as dl
+from distlab._core import nanoseconds
 from distlab.errors.vacuous import quietly
+from distlab.units import seconds
 from support.real_proxies import affected, arrivals, figures, methods
 
 
@@ -22,7 +24,7 @@ def preset(scenario):
 
 
 def simulate(scenario, arrival_seed, seed, latency="1ms"):
-    """Return the model's figures for the arrivals of one real run."""
+    """Return the model's figures for the arrivals of one real run. Its shares cover the whole run."""
     client, fault, common = (
         scenario["client"],
         scenario["fault"],
@@ -52,12 +54,16 @@ def simulate(scenario, arrival_seed, seed, latency="1ms"):
     load = pool.workload(trace=dl.RequestTrace([lead + at for at in times], keys=keys, kinds=kinds))
     if fault["kind"] == "dead":
         pool.crash(*servers, lose_unsynced=False)
+    if fault.get("unacknowledged"):  # between the third hop and the fourth, which is the request
+        pool.at(lead + times[0] + 3.5 * seconds(nanoseconds(latency, "latency"))).cut("lb0", "s0")
     cluster.run(until=lead + fault["at"])
     match fault["kind"]:
         case "kill" | "restart":
             pool.crash("s0", lose_unsynced=False, duration=fault.get("after"))
         case "lost":
             pool.crash("s0")
+        case "reboot":
+            pool.crash("s0", duration=fault["after"]).restore_link("lb0", "s0")
         case "stop":
             pool.pause("s0")
         case "slow":
@@ -73,13 +79,15 @@ def simulate(scenario, arrival_seed, seed, latency="1ms"):
                 pool.degrade_link(server, "lb0", loss=fault["probability"], duration=fault.get("after"))
         case "cut":
             for server in servers:
-                pool.cut("lb0", server, duration=fault["after"])
+                pool.cut("lb0", server, duration=fault.get("after"))
     cluster.run(until=lead + scenario["until"] + client["tries"] * (client["timeout"] + client["pause"]) + 0.1)
     rows = [
         {"sent": op.invoked - lead, "outcome": "200" if op.status == "ok" else op.status, "latency": op.latency}
         for op in load
     ]
-    return figures(scenario, [row | {"server": None, "tries": 1} for row in rows])
+    served = pool.served()
+    shares = [round(100 * count / max(1, sum(served.values())), 1) for count in served.values()]
+    return figures(scenario, [row | {"server": None, "tries": 1} for row in rows]) | {"shares": shares}
 
 
 def mean(runs):

@@ -4,8 +4,8 @@
 
 runs each scenario of the source with its two seeds, and writes the target. The variables HAPROXY and NGINX name the
 programs, and JOBS the number of parallel runs. ``tests/cases/proxies/README.md`` describes the scenarios and figures.
-Measuring needs Linux, and the faults ``loss`` and ``cut`` also need root, ``ip`` and ``nft``. ``arrivals``, ``methods``
-and ``figures`` work on every platform.
+Measuring needs Linux, and the faults ``loss``, ``cut`` and ``reboot`` also need root, ``ip`` and ``nft``. ``arrivals``,
+``methods`` and ``figures`` work on every platform.
 """
 
 import array
@@ -47,6 +47,8 @@ BPF_RETURN = 0x06
 
 def arrivals(scenario, seed):
     """Return the (time, path) of each request: a Poisson process, in which a share `hot` asks for one key."""
+    if "times" in scenario:
+        return [(at, "/k0") for at in scenario["times"]]
     rng, fault, keys, now, out = random.Random(seed), scenario["fault"], scenario["keys"], 0.0, []
     while True:
         rate = fault.get("rate", scenario["rate"]) if now >= fault["at"] else scenario["rate"]
@@ -130,7 +132,7 @@ def own_network():
     libc = ctypes.CDLL(None, use_errno=True)
     with Path("/proc/self/ns/net").open("rb") as original:
         if libc.unshare(CLONE_NEWNET):
-            raise OSError(ctypes.get_errno(), "cannot create a network namespace; loss and cut need root")
+            raise OSError(ctypes.get_errno(), "cannot create a network namespace; this fault needs root")
         try:
             subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
             yield
@@ -145,9 +147,13 @@ def firewall_changes(scenario):
     ports = ", ".join(str(scenario["port"] + 1 + number) for number in affected(scenario))
     sample = f"numgen random mod 10000 < {round(10000 * fault['probability'])}" if fault["kind"] == "loss" else ""
     rules = "".join(f"tcp {end} {{ {ports} }} {sample} drop\n" for end in ("sport", "dport"))
-    start = f"table ip fault {{\nchain input {{\ntype filter hook input priority 0\n{rules}}}\n}}\n"
-    end = [(fault["at"] + fault["after"], "delete table ip fault\n")] if "after" in fault else []
-    return [(fault["at"], start), *end]
+    table = "table ip fault {{\nchain input {{\ntype filter hook input priority 0\n{}}}\n}}\n".format
+    changes = [(fault["at"], table(rules))]
+    if fault.get("unacknowledged"):
+        changes.append((0, table(f"tcp dport {{ {ports} }} tcp flags & psh == psh drop\n")))
+    if "after" in fault:
+        changes.append((fault["at"] + fault["after"], "delete table ip fault\n"))
+    return changes
 
 
 @contextlib.contextmanager
@@ -187,7 +193,11 @@ def serve(scenario, seed, number, zero, listener):
 
     rng = random.Random(f"errors {seed} {number}")
     exit_at = zero + lifetime(scenario)
-    serve_until = zero + fault["at"] if has("lost", exit_at) else exit_at
+    reboots = has("reboot", exit_at) and not has("reboot", time.monotonic())
+    if reboots:  # its resets leave while the firewall drops them
+        exit_at = zero + fault["at"] + fault["after"] / 3
+    is_lost = reboots or has("lost", exit_at)
+    serve_until = zero + fault["at"] if is_lost else exit_at
     while time.monotonic() < serve_until:
         wake_at = min(due[0][0], serve_until) if due else serve_until
         for key, _ in selector.select(max(0, wake_at - time.monotonic())):
@@ -217,7 +227,7 @@ def serve(scenario, seed, number, zero, listener):
             _, _, connection, status = heapq.heappop(due)
             with connection, contextlib.suppress(OSError):
                 connection.send(RESPONSE % (status, number))
-    if has("lost", exit_at):
+    if is_lost:
         selector.unregister(listener)
         unread = [key.fileobj for key in selector.get_map().values()]
         be_lost(listener, unread + [connection for _, _, connection, _ in due], exit_at)
@@ -338,8 +348,9 @@ def quantile(seconds, share):
 
 
 def figures(scenario, requests):
-    """Return the figures of the requests that were first sent after the fault."""
-    window = [request for request in requests if request["sent"] >= scenario["fault"]["at"]]
+    """Return the figures of the requests that were first sent after the fault, or after `since`."""
+    since = scenario.get("since", scenario["fault"]["at"])
+    window = [request for request in requests if request["sent"] >= since]
     good = [request for request in window if request["outcome"] == "200"]
     latencies = [request["latency"] for request in good]
     by_server = collections.Counter(request["server"] for request in good)
@@ -347,7 +358,7 @@ def figures(scenario, requests):
     return {
         "requests": len(window),
         "failed": round(100 - 100 * len(good) / len(window), 1),
-        "goodput": round(len(good) / (scenario["until"] - scenario["fault"]["at"]), 1),
+        "goodput": round(len(good) / (scenario["until"] - since), 1),
         "p50": quantile(latencies, 0.5),
         "p99": quantile(latencies, 0.99),
         "shares": [round(100 * by_server[str(n)] / max(1, len(good)), 1) for n in range(scenario["servers"])],
@@ -366,7 +377,7 @@ def run(scenario, seed):
     fault, pids = scenario["fault"], []
     dead, changes = affected(scenario) if fault["kind"] == "dead" else [], []
     with contextlib.ExitStack() as stack:
-        if fault["kind"] in ("loss", "cut"):
+        if fault["kind"] in ("loss", "cut", "reboot"):
             stack.enter_context(own_network())
             changes = firewall_changes(scenario)
         listeners = [stack.enter_context(listen(scenario, 1 + number)) for number in range(scenario["servers"])]
@@ -378,8 +389,9 @@ def run(scenario, seed):
             if number not in dead:
                 pids.append(start_server(scenario, seed, number, zero, listeners))
                 stack.callback(end_server, pids[-1])
-        if fault["kind"] == "restart":
-            stack.callback(end_server, start_server(scenario, seed, 0, zero, listeners, fault["at"] + fault["after"]))
+        if fault["kind"] in ("restart", "reboot"):
+            downtime = fault["after"] * (2 / 3 if fault["kind"] == "reboot" else 1)  # the firewall hides the rest
+            stack.callback(end_server, start_server(scenario, seed, 0, zero, listeners, fault["at"] + downtime))
         for listener in listeners:
             listener.close()
         changes = [(at, stack.enter_context(prepared_nft(script))) for at, script in changes]

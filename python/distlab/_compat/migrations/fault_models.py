@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
 from ...cluster.base import _class_of_protocol, tolerance_on_loading
 from ...cluster.faults.tolerance import Tolerance
@@ -37,6 +38,8 @@ def _remove_derived_models(notes: Parts) -> None:
 def _earlier(derived: Tolerance, member: Member, version: str) -> Iterator[Tolerance]:
     """Yield the fault models that a version may have derived in place of today's."""
     settings = member.notes["_settings"] if member.protocol == "load_balancer" else None
+    if settings and settings.proxy:
+        derived = _with_audits(derived, settings)
     if member.protocol == "paxos":  # the number of crashes did not follow the quorums
         derived = replace(derived, most_down=None)
     if is_up_to(version, "0.2.0"):
@@ -49,6 +52,17 @@ def _earlier(derived: Tolerance, member: Member, version: str) -> Iterator[Toler
         yield replace(derived, heals=_FIXED_RECOVERY_TIMES[member.protocol])
     if is_up_to(version, "0.7.0") and settings and settings.proxy:  # it left out TCP's longest timeout
         yield replace(derived, heals=derived.heals - 120 if derived.heals > 180 else "60s")
+
+
+def _with_audits(derived: Tolerance, settings: Any) -> Tolerance:
+    """Return the fault model of a preset that found lost requests by audits, and gave up a handshake after 127 s."""
+    usual = _class_of_protocol("load_balancer").tolerance.hazards
+    hazards = tuple(hazard for hazard in usual if hazard != "duplicates" or hazard in derived.hazards)
+    if settings.proxy.to_data()["connect_timeout"] or not isinstance(derived.heals, float):
+        return replace(derived, hazards=hazards)
+    tries = (settings.retry and settings.retry.tries) or 1
+    forwards = 1 + (settings.redispatch.to_data()["retries"] if settings.redispatch else 0)
+    return replace(derived, hazards=hazards, heals=derived.heals - 4 * tries * forwards)
 
 
 def _are_alike(stored: Tolerance, derived: Tolerance) -> bool:

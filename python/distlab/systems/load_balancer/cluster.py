@@ -258,6 +258,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     finds it, after about 3 s or 60 times the mean work. With a queue at the balancer, it blocks a worker until that
     audit. A worker is then also idle for one round trip between two requests, which :meth:`offered_load` includes.
     Several balancers each send a worker one request, and so fill these gaps; the offered load is then a lower bound.
+    A ``proxy`` makes no audits.
 
     A ``work`` function is called in advance: for each number up to 128, and then in steps of 5 % up to 100,000, between
     which it is interpolated. Its distributions may differ only in their scale. Costs grow as their mean does.

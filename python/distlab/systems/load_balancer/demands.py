@@ -14,6 +14,7 @@ from ... import units
 from ..._core import nanoseconds
 from ...distributions import Constant, Distribution, in_seconds
 from ...errors import ParameterError
+from ...traffic.labels import SAFE_METHODS, UNSAFE_METHODS, indices
 from ...traffic.trace import RequestTrace
 from .nodes import mean_of
 from .rules import read_priority
@@ -29,6 +30,9 @@ MAX_KEYS = 1_000_000
 
 _COLUMNS = ("costs", "priorities", "classes", "idempotent")
 """The columns of demands in the simulator's form of a trace."""
+
+_NEVER_REPEATED = ("POST", "PATCH", "LOCK")
+"""The only methods that nginx does not send twice."""
 
 _Rule = Callable[[str | None, str | None], Any]
 
@@ -71,10 +75,18 @@ def of_keys(keys: Mapping[str, Any], cost: Any, priority: Any) -> Demands:
 
 def idempotence(trace: RequestTrace, *, writes_are_posts: bool) -> dict[str | None, bool]:
     """Return whether nginx may repeat each HTTP method of a trace, for those that it would otherwise mistake."""
-    kinds, _ = trace._recorded("kinds") or ((), None)
-    if writes_are_posts:
-        return {kind: True for kind in kinds if kind in ("PUT", "DELETE")}
-    return {kind: False for kind in kinds if kind.upper() in ("POST", "PATCH", "LOCK")}
+    if (recorded := trace._recorded("kinds")) is None or trace._kinds is None:
+        return {}
+    names, rows = recorded
+    if not writes_are_posts:
+        return {name: False for name in names if name.upper() in _NEVER_REPEATED}
+    found: dict[str | None, bool] = {}
+    kinds, kind_rows = trace._distinct("kinds"), indices(trace._kinds)
+    for number, first_row in zip(*np.unique(rows, return_index=True), strict=True):
+        name, is_read = names[number], kinds[kind_rows[first_row]] in ("read", "scan")
+        if name in (*SAFE_METHODS, *UNSAFE_METHODS) and is_read == (name in _NEVER_REPEATED):
+            found[name] = not is_read
+    return found
 
 
 def of_trace(

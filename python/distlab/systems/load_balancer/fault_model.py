@@ -14,7 +14,7 @@ from ...cluster.network import Network
 from .._limits import MAX_RECOVERY
 from ..rpc.retry import Retry
 from .nodes import audit_interval, least_final_wait, longest_work
-from .proxies import MAX_CONNECT, Nginx
+from .proxies import MAX_CONNECT, HAProxy, Nginx
 from .settings import PoolSettings
 
 MAX_RATE = 40.0
@@ -29,6 +29,9 @@ TOLERANCE = Tolerance(
     amid={"with requests in a server": Amid("queue"), "with requests outstanding": Amid("outstanding")},
 )
 """The fault model of a pool with the default settings."""
+
+_SILENT_LOSSES = ("crash", "torn_crash", "omit")
+"""The hazards that can lose a request on an open connection, so that TCP notices nothing."""
 
 _LONGEST_EJECTION = 10  # as a multiple of the first
 _LONGEST_RETRANSMISSION = 120  # TCP's longest timeout, in seconds
@@ -73,9 +76,19 @@ def tolerance_of(settings: PoolSettings, *, is_lossy: bool) -> Tolerance:
     # A server that has restarted would pass a duplicate on to its backend, which TCP prevents in real services.
     has_backend = bool(settings.backends) or settings.logic is not None
     hazards = tuple(hazard for hazard in TOLERANCE.hazards if hazard != "duplicates" or not has_backend)
+    if _may_wait_forever(settings):
+        hazards = tuple(hazard for hazard in hazards if hazard not in _SILENT_LOSSES)
     return replace(
         TOLERANCE, hazards=hazards, heals=heals, idle=idle, load=load_at(rate), always_responds=always_responds
     )
+
+
+def _may_wait_forever(settings: PoolSettings) -> bool:
+    """Return whether a proxy keeps a connection on which no response comes, and counts it against its server."""
+    proxy = settings.proxy
+    if not isinstance(proxy, HAProxy):
+        return False
+    return proxy.timeout_server is None and not (proxy.option_abortonclose and settings.timeout is not None)
 
 
 def peak_growth(settings: PoolSettings) -> float:

@@ -25,7 +25,7 @@ __all__ = ["HAProxy", "Nginx"]
 VNODES = 160
 """The virtual nodes of a server with weight 1 under consistent hashing."""
 
-MAX_CONNECT = 127.0
+MAX_CONNECT = 131.0
 """The seconds after which the operating system gives up a connection."""
 
 MAX_HAPROXY_MS = 2**31 - 1
@@ -223,13 +223,14 @@ class HAProxy(Proxy):
         The most retries of a request. They go to the same server, and after a refusal first wait for 1 s, or for
         ``timeout_connect`` if that is shorter. They continue after the client has left.
     timeout_server : duration, optional
-        The longest wait for a response; unlimited by default.
+        The longest wait for a response; unlimited by default. The proxy sends no keep-alive probes, so it does not
+        notice that a machine has lost a request which it had acknowledged, even after a reboot.
     maxconn : int
         The most connections to each server, as on its ``server`` line; 0 for no limit. A hashed request then waits for
         its own server, and any other in a common queue.
     check : bool
-        Whether servers are checked. A check only connects, so a paused process passes it until its listen queue is
-        full. A server that fails its first check is down at once.
+        Whether servers are checked. A check only connects, so a paused process passes it until requests have filled its
+        listen queue. A server that fails its first check is down at once.
 
     Other Parameters
     ----------------
@@ -245,7 +246,7 @@ class HAProxy(Proxy):
     option_abortonclose : bool
         Whether a request is abandoned when its client gives up. Otherwise it keeps its connection or its place.
     timeout_connect : duration, optional
-        The longest wait for a connection; by default Linux's 127 s. It detects a lost machine, and a paused process
+        The longest wait for a connection; by default Linux's 131 s. It detects a lost machine, and a paused process
         only once its listen queue is full.
     timeout_queue : duration, optional
         The longest wait in a queue; ``timeout_connect`` by default.
@@ -383,7 +384,7 @@ class Nginx(Proxy):
         The longest wait for a connection. It detects a lost machine, and a paused process only once its listen queue
         is full.
     proxy_read_timeout : duration
-        The longest wait for a response.
+        The longest wait for a response, also from a machine that is lost and reboots.
     proxy_next_upstream : str or list of str
         The failures after which the next server is tried: ``"off"``, or some of ``"error"`` (refused or reset),
         ``"timeout"``, ``"invalid_header"``, ``"http_500"``, ``"http_502"``, ``"http_503"`` and ``"http_504"``. Errors

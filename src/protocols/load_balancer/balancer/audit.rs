@@ -38,6 +38,9 @@ impl Balancer {
     }
 
     fn arm_audit(&mut self, cx: &mut Context<'_>) {
+        if self.config.proxy.is_some() {
+            return; // neither program sends keep-alive probes by default
+        }
         self.audit.is_armed = true;
         cx.serving_nothing().arm(Timer::Audit, Span::exactly(self.config.audit_every.max(1)));
     }

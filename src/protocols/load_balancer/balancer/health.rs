@@ -2,7 +2,7 @@
 //!
 //! Without a timeout, all servers are probed on one beat, and a probe fails when the next is due. With one, each server
 //! has its own schedule: the next probe follows one interval after the end of the last.
-use distlab_sim::{Reading, Span, Time};
+use distlab_sim::{Reading, Span, Time, syn_timeout};
 
 use super::super::config::HealthCheck;
 use super::{Balancer, Context, Msg, Timer};
@@ -43,8 +43,13 @@ impl Balancer {
 
     /// Sets the time until the server's next probe, or until the timeout of its current one.
     fn schedule_probe(&mut self, cx: &mut Context<'_>, server: u32, wait: Time) {
+        self.schedule_round(cx, server, self.round, wait);
+    }
+
+    /// Like [`schedule_probe`](Self::schedule_probe), for a probe that may have begun in an earlier round.
+    fn schedule_round(&mut self, cx: &mut Context<'_>, server: u32, round: u64, wait: Time) {
         let due = cx.monotonic().saturating_add_unsigned(wait);
-        if let Some((_, earlier)) = self.backends[server as usize].probe.replace((self.round, due)) {
+        if let Some((_, earlier)) = self.backends[server as usize].probe.replace((round, due)) {
             self.probes.remove(&(earlier, server));
         }
         self.probes.insert((due, server));
@@ -59,6 +64,9 @@ impl Balancer {
         self.round += 1;
         if let Some(timeout) = check.timeout {
             let Some(&(_, server)) = self.probes.first() else { return };
+            if self.connect_for_check(cx, server, timeout) {
+                return;
+            }
             let is_sent = !self.count_probe(cx, server, false) && self.send_probe(cx, server);
             return self.schedule_probe(cx, server, if is_sent { timeout } else { check.every }.max(1));
         }
@@ -73,28 +81,43 @@ impl Balancer {
     fn send_probe(&mut self, cx: &mut Context<'_>, server: u32) -> bool {
         let backend = &mut self.backends[server as usize];
         backend.probing = backend.member.weight > 0;
-        if backend.probing && self.config.proxy.is_some() {
-            cx.send(backend.member.node, Msg::ProbeConnect(self.round));
-        } else if backend.probing {
+        if backend.probing {
             cx.send(backend.member.node, Msg::Probe(self.round));
         }
         backend.probing
     }
 
+    /// Begins or repeats the handshake of a proxy's check. Returns `false` if the check has timed out, or needs none.
+    fn connect_for_check(&mut self, cx: &mut Context<'_>, server: u32, timeout: Time) -> bool {
+        let backend = &mut self.backends[server as usize];
+        let (round, elapsed) = match (backend.probe, backend.upstream.check_handshake) {
+            _ if self.config.proxy.is_none() => return false,
+            _ if !backend.probing && backend.member.weight > 0 => (self.round, 0),
+            (Some((round, _)), Some(elapsed)) => (round, elapsed),
+            _ => return false,
+        };
+        let Some(wait) = syn_timeout(elapsed, timeout.max(1)) else { return false };
+        (backend.probing, backend.upstream.check_handshake) = (true, Some(elapsed + wait));
+        cx.send(backend.member.node, Msg::ProbeConnect(round));
+        self.schedule_round(cx, server, round, wait);
+        true
+    }
+
     /// Passes a proxy's TCP check, or sends the request of its HTTP check.
     pub(super) fn on_probe_connected(&mut self, cx: &mut Context<'_>, server: u32, round: u64) {
-        let backend = &self.backends[server as usize];
-        let is_current = backend.probing && backend.probe.is_some_and(|(latest, _)| latest == round);
-        let Some(check) = self.config.health_check.filter(|_| is_current) else { return };
+        let Some((check, timeout)) = self.timed_checks() else { return };
+        let backend = &mut self.backends[server as usize];
+        let Some((_, due)) = backend.probe.filter(|_| backend.awaits_probe(round)) else { return };
         if check.only_connects {
-            self.on_probe_response(cx, server, round, true);
-        } else if let Some(timeout) = check.read_timeout {
-            self.round += 1; // so that a duplicate of the acceptance does not extend the timeout
-            cx.send(backend.member.node, Msg::Probe(self.round));
-            self.schedule_probe(cx, server, timeout);
-        } else {
-            cx.send(backend.member.node, Msg::Probe(round));
+            return self.on_probe_response(cx, server, round, true);
         }
+        // The timer is set for the next SYN, so the check has the rest of its timeout beyond that.
+        let beyond =
+            backend.upstream.check_handshake.take().map_or(0, |elapsed| timeout.saturating_sub(elapsed));
+        let rest = Time::try_from(due.saturating_sub(cx.monotonic())).unwrap_or(0).saturating_add(beyond);
+        self.round += 1; // so that a duplicate of the acceptance sends no second request
+        cx.send(backend.member.node, Msg::Probe(self.round));
+        self.schedule_probe(cx, server, check.read_timeout.unwrap_or(rest));
     }
 
     pub(super) fn on_probe_response(
@@ -127,6 +150,7 @@ impl Balancer {
         let backend = &mut self.backends[server as usize];
         let Some(check) = self.config.health_check.filter(|_| backend.probing) else { return false };
         (backend.probing, backend.upstream.is_unchecked) = (false, false);
+        backend.upstream.check_handshake = None;
         backend.streak = if is_alive == backend.healthy { 0 } else { backend.streak.saturating_add(1) };
         if backend.streak < if is_alive { check.rise } else { check.fall }.max(1)
             || (!is_alive && !self.may_mark_unhealthy(check))

@@ -255,7 +255,7 @@ impl Balancer {
     }
 
     fn on_server_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
-        let Some(server) = self.index_of(from) else { return };
+        let Some(server) = self.index_of(from) else { return self.on_broken_connection(cx, from, &msg) };
         match msg {
             Msg::Finished { incarnation: OF_PROBE, id, .. } => self.on_probe_response(cx, server, id, false),
             Msg::Finished { incarnation, id, failure, body } if incarnation == cx.boots() => {

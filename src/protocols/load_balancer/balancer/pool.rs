@@ -87,6 +87,11 @@ impl Backend {
     pub fn is_available(&self) -> bool {
         self.member.weight > 0 && self.healthy && !self.ejected
     }
+
+    /// Returns `true` if its health check of this round, which has a timeout, is unanswered.
+    pub fn awaits_probe(&self, round: u64) -> bool {
+        self.probing && self.probe.is_some_and(|(latest, _)| latest == round)
+    }
 }
 
 impl Balancer {

@@ -154,8 +154,8 @@ impl<P: Protocol> World<P> {
         let cause = std::mem::replace(&mut self.core.cause, number);
         let Letter { input, transit, transfer } = self.core.inboxes.letters.take(slot);
         let Input::Message(sender, msg) = input else { unreachable!("only messages travel") };
-        if self.core.is_cut_connection(transit.from, node) {
-            self.arrive_over_cut(number, sender, msg, transit);
+        if let Some(obstacle) = self.obstacle(&transit, &msg) {
+            self.meet_obstacle(obstacle, number, sender, msg, transit);
         } else if self.receive((sender, node), transit.from, &msg, number, transit.size) {
             let slot = self.core.inboxes.letters.add(Letter {
                 input: Input::Message(sender, msg),

@@ -457,6 +457,9 @@ impl<P: Protocol> World<P> {
             self.dispatch(node, input)?;
         } else {
             self.core.trace.steps.take_origin(number);
+            if self.nodes[node.index()].machine.killed {
+                self.reset_unread(node, &input);
+            }
         }
         Ok(())
     }
@@ -482,13 +485,12 @@ impl<P: Protocol> World<P> {
         lasted: Time,
     ) -> Result<(), Error> {
         let size = if self.core.links.network.needs_sizes() { size_of_message::<P>(&msg) } else { 0 };
-        if self.core.is_cut_connection(from, to) && !is_out_of_band::<P>(&msg) {
-            self.arrive_over_cut(
-                number,
-                sender,
-                msg,
-                Transit::arrived(from, to, size, Transfer::at(self.core.now)),
-            );
+        if self.core.tcp.connects(from, to)
+            && !is_out_of_band::<P>(&msg)
+            && let transit = Transit::arrived(from, to, size, Transfer::at(self.core.now))
+            && let Some(obstacle) = self.obstacle(&transit, &msg)
+        {
+            self.meet_obstacle(obstacle, number, sender, msg, transit);
         } else if self.receive((sender, to), from, &msg, number, size) {
             self.serve(to, Input::Message(sender, msg), lasted)?;
         }
@@ -621,14 +623,15 @@ impl<P: Protocol> World<P> {
 
     #[cold]
     fn hold_until_resume(&mut self, id: NodeId, input: Input<P>) {
-        if let Input::Message(sender, msg) = &input
-            && let Some(response) = P::response_while_paused(msg)
-        {
-            self.core.cause = self.core.trace.steps.take_origin(self.core.cause);
-            if !self.core.tcp.accept(*sender, id) {
+        if let Input::Message(sender, msg) = &input {
+            let has_room = self.core.tcp.accept(*sender, id, P::segment(msg));
+            if let Some(response) = P::response_while_paused(msg) {
+                self.core.cause = self.core.trace.steps.take_origin(self.core.cause);
+                if has_room {
+                    self.respond_for_process(*sender, id, &|_, cx, sender| cx.send(sender, response.clone()));
+                }
                 return;
             }
-            return self.respond_for_process(*sender, id, &|_, cx, sender| cx.send(sender, response.clone()));
         }
         if matches!(input, Input::Call(..))
             || matches!(&input, Input::Message(from, msg) if *from != id && !is_out_of_band::<P>(msg))

@@ -123,15 +123,9 @@ impl<P: Protocol> Core<P> {
         None
     }
 
-    /// Returns `true` if two nodes use TCP, and their link is cut.
-    #[inline]
-    pub(super) fn is_cut_connection(&self, from: NodeId, to: NodeId) -> bool {
-        self.tcp.connects(from, to) && self.links.blocked(from, to)
-    }
-
     /// Like [`schedule_hop`](Self::schedule_hop), for all callers but that of a new message.
     #[inline(never)]
-    fn schedule_later_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+    pub(super) fn schedule_later_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
         self.schedule_hop(number, sender, msg, transit);
     }
 
@@ -161,15 +155,6 @@ impl<P: Protocol> Core<P> {
 }
 
 impl<P: Protocol> World<P> {
-    /// Drops a message of TCP whose link was cut while it was in flight, unless it is sent again.
-    #[cold]
-    pub(super) fn arrive_over_cut(&mut self, number: u64, sender: NodeId, msg: P::Msg, lost: Transit) {
-        match self.core.retransmission(&msg, lost, (|metrics| &mut metrics.cut, "cut")) {
-            Some(again) => self.core.schedule_later_hop(number, sender, msg, again),
-            None => _ = self.receive((sender, lost.to), lost.from, &msg, number, lost.size),
-        }
-    }
-
     /// Handles a message that has reached its next hop. Returns `true` if it reached its receiver or was lost
     /// because its sender lost power, and `false` if it has further hops to pass or was dropped on the link.
     #[inline(always)] // a call would copy the message
@@ -204,7 +189,9 @@ impl<P: Protocol> World<P> {
                 self.core.record(RowKind::Drop, to, sender, number, || "cut short");
             }
             Stage::Waits => {
-                self.core.leave_interface(number, sender, msg, transit);
+                if transit.retransmissions == 0 || !self.gives_up(number, sender, &msg, &transit) {
+                    self.core.leave_interface(number, sender, msg, transit);
+                }
                 return Ok(false);
             }
             // It was taken from its inbox, or saved before there were inboxes.
@@ -212,11 +199,10 @@ impl<P: Protocol> World<P> {
                 self.core.schedule_later_hop(number, sender, msg, transit);
                 return Ok(false);
             }
-            Stage::Whole if self.core.is_cut_connection(from, to) => {
-                self.arrive_over_cut(number, sender, msg, transit)
-            }
             Stage::Whole => {
-                if self.receive((sender, to), from, &msg, number, transit.size) {
+                if let Some(obstacle) = self.obstacle(&transit, &msg) {
+                    self.meet_obstacle(obstacle, number, sender, msg, transit);
+                } else if self.receive((sender, to), from, &msg, number, transit.size) {
                     self.core.digest = transit.digest;
                     self.serve(to, Input::Message(sender, msg), transit.passing.duration())?;
                 }

@@ -21,6 +21,7 @@ impl<P: Protocol> World<P> {
                 self.core.end_step();
             }
         }
+        self.reset_all_unread(id);
     }
 
     /// Calls [`Protocol::on_message_after_kill`], unless the sender is in another part.
@@ -39,7 +40,7 @@ impl<P: Protocol> World<P> {
     /// Calls `handler` with the node's state, or its initial state if it is down. It can only send messages
     /// and record notes.
     #[cold]
-    pub(super) fn run_operating_system(&mut self, id: NodeId, handler: &dyn Fn(&P, &mut Cx<'_, P>)) {
+    pub(crate) fn run_operating_system(&mut self, id: NodeId, handler: &dyn Fn(&P, &mut Cx<'_, P>)) {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         let state = node.state.as_ref().unwrap_or(&node.spawned);

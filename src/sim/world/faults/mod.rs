@@ -378,6 +378,7 @@ impl<P: Protocol> World<P> {
             return Ok(());
         }
         node.machine.killed = false;
+        self.core.tcp.note_restart(id, self.core.now);
         self.resume_closed_loops(id);
         self.start(id).map(drop)
     }

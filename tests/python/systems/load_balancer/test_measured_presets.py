@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from support.modelled_proxies import misses
+from support.modelled_proxies import mean, misses, simulate
 from support.tiers import scaled
 
 ROOT = Path(__file__).parents[4]
@@ -49,6 +49,32 @@ def test_retries_of_503_suspend_all_servers_of_nginx_for_the_same_arrivals_as_in
     (scenario,) = [scenario for scenario in SCENARIOS if scenario["id"] == "d15"]
     assert [run["failed"] > 50 for run in scenario["runs"]] == [False, True]
     assert not any(misses(scenario | {"runs": [run]}, seeds=1) for run in scenario["runs"])
+
+
+def about(*topics):
+    chosen = [scenario for scenario in SCENARIOS if scenario.get("topic") in topics]
+    return pytest.mark.parametrize("scenario", chosen, ids=[scenario["id"] for scenario in chosen])
+
+
+@about("waiting at a reboot", "unacknowledged at a reboot", "closed before the acknowledgment")
+def test_a_lost_request_ends_as_in_reality(scenario):
+    assert not misses(scenario, seeds=1)
+
+
+@about("plain check", "handshake of a check", "methods")
+def test_checks_and_retries_fail_as_many_requests_as_in_reality(scenario):
+    assert not misses(scenario, seeds=1)
+
+
+@about("connect gives up", "data gives up")
+def test_tcp_gives_up_a_little_before_the_coarse_timers_of_linux(scenario):
+    assert 0.96 < simulate(scenario, 0, 0)["p50"] / mean(scenario["runs"])["p50"] <= 1
+
+
+@about("rehash")
+def test_the_keys_of_a_dead_server_go_where_nginx_sends_them(scenario):
+    for run in scenario["runs"]:
+        assert simulate(scenario, run["seed"], 0)["shares"] == run["shares"]
 
 
 def test_no_option_of_a_pool_claims_to_be_one_of_envoy():

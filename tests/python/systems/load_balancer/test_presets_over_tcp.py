@@ -56,15 +56,100 @@ def test_a_cut_delays_a_request_a_response_or_a_handshake_until_its_next_timeout
     assert request.status == "ok" and request.latency == pytest.approx(resent + 0.016, abs=0.002)
 
 
-def test_the_timeout_doubles_up_to_two_minutes_and_tcp_gives_up_after_15_retransmissions():
+def test_the_timeout_doubles_up_to_two_minutes_and_tcp_gives_up_924_seconds_after_its_probe():
     pool = dl.LoadBalancer(1, proxy=dl.HAProxy(), work="10ms", network=HOP, trace="full")
     request = pool.request()
     pool.at(0.0031).cut("lb0", "s0", duration=1000).run(until=1200)
     copies = {row["id"] for row in pool.trace.rows(kind="send", label="forward")}
     lost = [row["time"] for row in pool.trace.rows(kind="drop") if row["id"] in copies]
     waits = [later - earlier for earlier, later in pairwise(lost)]
-    assert waits == pytest.approx([0.2, *(0.2 * 2**n for n in range(10)), *[120] * 4], abs=0.002)
-    assert request.error == "reset"
+    assert waits == pytest.approx([0.2, *(0.2 * 2**n for n in range(10)), *[120] * 6], abs=0.002)
+    assert request.error == "reset" and request.latency == pytest.approx(0.2 + 924.6, abs=0.01)
+    assert request.path().latency == pytest.approx(request.latency)
+
+
+@pytest.mark.parametrize("is_checked", [False, True])
+def test_requests_and_checks_repeat_their_handshakes_alike_for_131_seconds(is_checked):
+    proxy = dl.HAProxy(retries=0, **{"check": True, "inter": "200s"} if is_checked else {})
+    pool = dl.LoadBalancer(1, proxy=proxy, network=HOP, trace="full").crash("s0")
+    request = None if is_checked else pool.request()
+    pool.run_until(request or (lambda pool: pool.now > 0 and not pool.available()), timeout="300s")
+    sent = [row["time"] for row in pool.trace.rows(kind="send") if row["label"].endswith("connect")]
+    assert [*sent, pool.now] == pytest.approx([0, 1, 2, 3, 4, 5, 7, 11, 19, 35, 67, 131], abs=0.003)
+
+
+def test_a_check_sends_nothing_after_its_timeout():
+    pool = dl.LoadBalancer(1, proxy=dl.HAProxy(check=True, inter="2500ms"), trace="full").isolate("s0").run(until=9)
+    assert [row["time"] for row in pool.trace.rows(kind="send")] == pytest.approx([0, 1, 2, 5, 6, 7], abs=0.003)
+
+
+def test_the_page_of_a_check_has_the_time_that_a_repeated_handshake_leaves():
+    pool = dl.LoadBalancer(1, proxy=dl.HAProxy(check=True, inter="3500ms", option_httpchk=True), network=HOP)
+    pool.isolate("s0", duration="0.5s").pause("s0").run(until=3.4)
+    assert pool.available() == ["s0"] and pool.run(until=3.6).available() == []
+
+
+@pytest.mark.parametrize(("page", "accepts"), [(False, True), (True, False)])
+def test_only_a_check_with_a_page_takes_a_place_in_the_listen_queue(page, accepts):
+    proxy = dl.HAProxy(check=True, inter="100ms", fall=100, option_httpchk=page, timeout_connect="50ms", retries=0)
+    pool = dl.LoadBalancer(1, proxy=proxy, listen_backlog=3).run_for("1s").pause("s0").run_for("3s")
+    request = pool.request()
+    pool.run_for("1s").resume("s0").run_until(request)
+    assert (request.status == "ok") == accepts
+
+
+@PRESETS
+def test_a_proxy_sends_nothing_while_it_waits_for_a_machine_that_has_rebooted(proxy):
+    pool = dl.LoadBalancer(2, proxy=proxy, work="100ms")
+    request = pool.request()
+    sent = pool.run_for("50ms").crash("s0", duration="2s").metrics["sent"]
+    assert pool.run(until="59s").metrics["sent"] == sent and request.status == "pending"
+
+
+@PRESETS
+@pytest.mark.parametrize("hardware", [{"network": HOP}, {"hardware": "datacenter"}], ids=["links", "interfaces"])
+def test_a_request_is_repeated_to_a_lost_machine_until_that_resets_it(proxy, hardware):
+    pool = dl.LoadBalancer(1, proxy=proxy, trace="full", **hardware)
+    request = pool.request()
+    while not pool.trace.rows(kind="send", label="forward"):
+        pool.step()
+    pool.crash("s0", duration=1).run()
+    assert (request.error, pool.served()) == ("reset", {"s0": 0}) and request.latency == pytest.approx(1.6, abs=0.01)
+    assert request.path().latency == pytest.approx(request.latency)
+
+
+@PRESETS
+@pytest.mark.parametrize("downtime", [0.1, None])
+def test_a_retransmission_is_reset_if_its_process_was_killed(proxy, downtime):
+    pool = dl.LoadBalancer(1, proxy=proxy, network=HOP)
+    request = pool.request()
+    pool.at(0.0035).cut("lb0", "s0", duration=1).at(0.5).crash("s0", lose_unsynced=False, duration=downtime).run()
+    assert request.error == "reset" and request.latency == pytest.approx(1.6, abs=0.01)
+
+
+@PRESETS
+def test_killing_a_paused_server_resets_the_requests_that_it_has_not_read(proxy):
+    pool = dl.LoadBalancer(1, proxy=proxy, network=HOP, trace="full").pause("s0")
+    request = pool.request()
+    pool.at(1).crash("s0", lose_unsynced=False).run()
+    assert request.error == "reset" and request.latency == pytest.approx(1.002)
+    assert request.path().latency == pytest.approx(request.latency)
+
+
+@pytest.mark.parametrize(
+    ("proxy", "tolerates"),
+    [
+        (dl.HAProxy(), False),
+        (dl.HAProxy(timeout_server="5s"), True),
+        (dl.HAProxy(option_abortonclose=True), True),
+        (dl.Nginx(), True),
+    ],
+)
+def test_the_fault_model_has_power_loss_only_if_the_proxy_stops_waiting(proxy, tolerates):
+    pool = dl.LoadBalancer(1, proxy=proxy, work="100ms", timeout="1s")
+    pool.request()
+    pool.run_for("50ms").crash("s0", duration=1).run(until=100)
+    assert (pool.status("lb0")["outstanding"] == 0) == ("crash" in pool.tolerance.hazards) == tolerates
 
 
 @PRESETS
@@ -85,7 +170,7 @@ def test_a_run_does_not_wait_for_a_link_that_stays_cut_and_a_lost_machine_resend
     pool = dl.LoadBalancer(1, proxy=dl.HAProxy(), work="10ms", network=HOP)
     request = pool.request()
     pool.at(0.005).cut("lb0", "s0", duration=1).at(0.5).crash("s0", duration=0.1).run(until=30)
-    assert request.error == "reset"
+    assert request.status == "pending"
 
 
 @pytest.mark.parametrize("backlog", [None, 0, 20])
@@ -140,14 +225,32 @@ def test_nginx_hashes_the_normalized_path():
 
 
 @pytest.mark.parametrize("is_joined", [False, True])
-@pytest.mark.parametrize("keys", [None, ["/a", "/b", "/c", "/d", "/e"]])
+@pytest.mark.parametrize("keys", [None, list("abcdefghi")])
 def test_nginx_repeats_each_idempotent_method_and_no_other(is_joined, keys):
-    methods = ["GET", "PUT", "DELETE", "POST", "PATCH"]
+    methods = ["GET", "PUT", "DELETE", "MOVE", "MKCOL", "UNLOCK", "POST", "PATCH", "LOCK"]
     pool = dl.LoadBalancer(2, proxy=dl.Nginx(proxy_read_timeout="1s", max_fails=0), weights=[1000, 1])
     cluster = dl.System({"web": pool}) if is_joined else pool
-    load = cluster.workload(trace=dl.RequestTrace([1, 2, 3, 4, 5], keys=keys, kinds=methods))
-    cluster.pause("web.s0" if is_joined else "s0").run(until="10s")
-    assert [op.status == "ok" for op in load] == [True, True, True, False, False]
+    load = cluster.workload(trace=dl.RequestTrace(range(1, 10), keys=keys, kinds=methods))
+    cluster.pause("web.s0" if is_joined else "s0").run(until="15s")
+    assert [op.status == "ok" for op in load] == [True] * 6 + [False] * 3
+
+
+def test_nginx_does_not_repeat_a_post_that_only_reads():
+    proxy = dl.Nginx(proxy_read_timeout="1s", max_fails=0)
+    site = dl.System({"web": dl.LoadBalancer(2, proxy=proxy, weights=[1000, 1])})
+    load = site.workload(
+        trace=dl.RequestTrace([1, 2], keys=["/a", "/b"], kinds=["GET", "POST"], rename={"POST": "read"})
+    )
+    site.pause("web.s0").run(until="10s")
+    assert [op.status == "ok" for op in load] == [True, False]
+
+
+def test_nginx_goes_round_robin_after_21_hashes_that_find_no_server():
+    pool = dl.LoadBalancer(3, proxy=dl.Nginx(hash="$uri"), weights=[10_000, 1, 1], work="1us")
+    pool.crash("s0", lose_unsynced=False)
+    for _ in range(10):
+        pool.run_until(pool.request("/a"))
+    assert pool.served() == {"s0": 0, "s1": 5, "s2": 5}
 
 
 def test_methods_are_refused_where_generated_keys_cannot_carry_them():

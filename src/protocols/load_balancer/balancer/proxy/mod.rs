@@ -12,7 +12,7 @@ mod nginx;
 mod selection;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{OpId, SortedMap, SortedSet, Span, Time, Value};
+use distlab_sim::{NodeId, OpId, SortedMap, SortedSet, Span, Time, Value, syn_timeout};
 
 use super::super::stages::Stage as Logged;
 use super::{
@@ -21,9 +21,6 @@ use super::{
 };
 
 const SECOND: Time = 1_000_000_000;
-
-/// The time after which Linux gives up a connection.
-const MAX_CONNECT: Time = 127 * SECOND;
 
 /// The settings of a proxy. Its retries and the timeout of its forwards are in `BalancerConfig::redispatch`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -70,6 +67,9 @@ pub(super) struct Upstream {
     /// Whether its first health check since HAProxy's start has no result yet.
     #[serde(default)]
     pub is_unchecked: bool,
+    /// While a health check is connecting: the time that its handshake has taken when its timer fires.
+    #[serde(default)]
+    pub check_handshake: Option<Time>,
 }
 
 /// A try that has not been forwarded. The timer `Again` with its id ends its stage.
@@ -146,10 +146,7 @@ impl Balancer {
     pub(super) fn hash_as_proxy(&mut self, key: &str, failed_at: &[u32]) -> Option<u32> {
         match self.program()? {
             Program::Haproxy(_) => self.hash_as_haproxy(key, failed_at),
-            Program::Nginx(_) => {
-                let live = self.live_upstreams(failed_at);
-                self.hash_as_nginx(key, &live)
-            }
+            Program::Nginx(_) => self.hash_as_nginx(key, failed_at),
         }
     }
 
@@ -227,16 +224,14 @@ impl Balancer {
     /// Sends or retransmits the request for a connection. Returns `false` unless the try is still connecting.
     fn transmit_connect(&mut self, cx: &mut Context<'_>, id: u64) -> bool {
         let timeout = self.config.proxy.and_then(|proxy| proxy.connect_timeout);
-        let limit = timeout.map_or(MAX_CONNECT, |timeout| timeout.min(MAX_CONNECT));
         let Some(pending) = self.proxy.pending.get_mut(&id) else { return false };
         let (Some(server), Stage::Connecting(elapsed)) = (pending.server, pending.stage) else {
             return false;
         };
-        if elapsed >= limit || (elapsed > 0 && pending.ends_with_client) {
+        let is_abandoned = elapsed > 0 && pending.ends_with_client;
+        let Some(wait) = syn_timeout(elapsed, timeout.unwrap_or(Time::MAX)).filter(|_| !is_abandoned) else {
             return false;
-        }
-        // Since version 6.5, Linux retransmits after 1, 2, 3, 4, 5, 7, 11 and 19 s.
-        let wait = elapsed.saturating_sub(3 * SECOND).max(SECOND).min(limit - elapsed);
+        };
         pending.stage = Stage::Connecting(elapsed + wait);
         let of = pending.request.id;
         if elapsed > 0 {
@@ -280,6 +275,36 @@ impl Balancer {
             (Stage::TurnAround, Some(server)) => self.connect(cx, server, request),
             (_, None) => self.route(cx, request),
         }
+    }
+
+    /// Fails a forward that TCP has given up. The proxy's own operating system reports that.
+    #[cold]
+    pub(super) fn on_broken_connection(&mut self, cx: &mut Context<'_>, from: NodeId, msg: &Msg) {
+        if let Msg::Finished { incarnation, id, failure, .. } = *msg
+            && (from, incarnation) == (cx.id, cx.boots())
+            && let Some(server) = self.server_of_forward(id)
+        {
+            let cx = &mut cx.serving([(CONNECTION, id)], "retry");
+            self.finish_as_proxy(cx, server, id, failure, Value::Null);
+        }
+    }
+
+    fn server_of_forward(&self, id: u64) -> Option<u32> {
+        self.backends
+            .iter()
+            .position(|backend| backend.forwards.contains_key(&id))
+            .map(|server| server as u32)
+    }
+
+    /// Returns `true` if HAProxy has given up this request or check. It then resets the connection, whereas nginx
+    /// closes it, and leaves its data to the operating system.
+    pub(in super::super) fn has_aborted(&self, msg: &Msg) -> bool {
+        matches!(self.program(), Some(Program::Haproxy(_)))
+            && match msg {
+                Msg::Forward(forward) => self.server_of_forward(forward.id).is_none(),
+                Msg::Probe(round) => !self.backends.iter().any(|backend| backend.awaits_probe(*round)),
+                _ => false,
+            }
     }
 
     /// Handles the result of a forward, or the refusal of a connection.

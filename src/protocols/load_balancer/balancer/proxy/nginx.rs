@@ -1,6 +1,5 @@
 //! nginx 1.22: it has no queue, tries each server at most once, and suspends those that fail within a window.
 use distlab_data::{Deserialize, Serialize};
-use distlab_hashing::ring::Hash;
 use distlab_sim::joining::split_request;
 use distlab_sim::{Reading, Span, Time};
 
@@ -10,6 +9,9 @@ use super::{Balancer, Cause, Context, Failure, Program, SECOND, Timer, Unassigne
 
 /// The number of times within a second at which the proxy may start.
 const PHASES: u32 = 8;
+
+/// The number of servers that the hashes of a try may skip. After one more, it goes round robin.
+const MAX_SKIPS: usize = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -51,10 +53,10 @@ impl Failures {
 }
 
 /// Returns the hash of Perl's Cache::Memcached, with which nginx's `hash` is compatible: 15 bits of the CRC-32.
-fn memcached_hash(key: &[u8]) -> u32 {
+fn memcached_hash(key: impl Iterator<Item = u8>) -> u32 {
     const POLYNOMIAL: u32 = 0xEDB8_8320;
     let divide = |rest: u32, _| (rest >> 1) ^ ((rest & 1) * POLYNOMIAL);
-    let crc = !key.iter().fold(u32::MAX, |rest, &byte| (0..8).fold(rest ^ u32::from(byte), divide));
+    let crc = !key.fold(u32::MAX, |rest, byte| (0..8).fold(rest ^ u32::from(byte), divide));
     (crc >> 16) & 0x7FFF
 }
 
@@ -105,7 +107,7 @@ impl Balancer {
     fn select_upstream(&mut self, cx: &mut Context<'_>, request: &Unassigned) -> Option<u32> {
         let mut live = self.live_upstreams(request.failed_at());
         match (&self.config.policy, request.key.as_deref()) {
-            (Policy::Hash { .. }, Some(key)) => self.hash_as_nginx(key, &live),
+            (Policy::Hash { .. }, Some(key)) => self.hash_as_nginx(key, request.failed_at()),
             (Policy::Random, _) => self.draw(cx, &live),
             (Policy::Choices(_), _) => {
                 let first = self.draw(cx, &live)?;
@@ -122,22 +124,31 @@ impl Balancer {
     }
 
     /// Returns the servers that can take a try which these servers have failed.
-    pub(super) fn live_upstreams(&self, failed_at: &[u32]) -> Servers {
+    fn live_upstreams(&self, failed_at: &[u32]) -> Servers {
         self.available_where(&|server| self.has_room(server) && !failed_at.contains(&server))
     }
 
-    /// Returns the server of a key among the `live` ones.
-    pub(super) fn hash_as_nginx(&mut self, key: &str, live: &[u32]) -> Option<u32> {
+    /// Returns the server of a key, for a try that these servers have failed.
+    pub(super) fn hash_as_nginx(&mut self, key: &str, failed_at: &[u32]) -> Option<u32> {
+        let live = self.live_upstreams(failed_at);
         let hashes_path = matches!(self.program(), Some(Program::Nginx(settings)) if settings.hashes_path);
         let path = hashes_path.then(|| normalized_path(key));
         let key = path.as_deref().unwrap_or(key.as_bytes());
         if self.is_consistent() {
-            return self.on_ring(&String::from_utf8_lossy(key), live);
+            return self.on_ring(&String::from_utf8_lossy(key), &live);
         }
-        // Only the keys of a server that cannot take them move, by a second hash that is not nginx's.
+        // Each rehash adds the hash of its number and the key. A retry goes on after the server that has failed.
         let all: Servers = (0..self.backends.len() as u32).collect();
-        let owner = self.by_remainder(memcached_hash(key).into(), &all).filter(|owner| live.contains(owner));
-        owner.or_else(|| self.by_remainder(Hash::Xxh3.of_bytes(key), live))
+        let (mut hash, mut failed) = (0, failed_at.iter().peekable());
+        for rehash in 0..=MAX_SKIPS + failed_at.len() {
+            let number = if rehash == 0 { String::new() } else { rehash.to_string() };
+            hash += u64::from(memcached_hash(number.bytes().chain(key.iter().copied())));
+            let server = self.by_remainder(hash, &all)?;
+            if failed.next_if_eq(&&server).is_none() && failed.peek().is_none() && live.contains(&server) {
+                return Some(server);
+            }
+        }
+        self.next_in_turn(&live)
     }
 
     /// Returns `true` if failures can suspend a server.
