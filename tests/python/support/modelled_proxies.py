@@ -56,6 +56,7 @@ def simulate(scenario, arrival_seed, seed, latency="1ms"):
         pool.crash(*servers, lose_unsynced=False)
     if fault.get("unacknowledged"):  # between the third hop and the fourth, which is the request
         pool.at(lead + times[0] + 3.5 * seconds(nanoseconds(latency, "latency"))).cut("lb0", "s0")
+        pool.at(lead + fault["at"]).restore_link("lb0", "s0")
     cluster.run(until=lead + fault["at"])
     match fault["kind"]:
         case "kill" | "restart":
@@ -63,7 +64,7 @@ def simulate(scenario, arrival_seed, seed, latency="1ms"):
         case "lost":
             pool.crash("s0")
         case "reboot":
-            pool.crash("s0", duration=fault["after"]).restore_link("lb0", "s0")
+            pool.crash("s0", duration=fault["after"])
         case "stop":
             pool.pause("s0")
         case "slow":

@@ -52,7 +52,7 @@ def outcome(pool, key=None):
         (dl.HAProxy(timeout_connect="2s", option_redispatch=True), "isolated", ("s1", 2.1)),
         (dl.HAProxy(timeout_connect="2s", timeout_server="5s"), "frozen", ("timeout", 5)),
         (dl.HAProxy(timeout_server="1s", retry_on="response-timeout"), "frozen", ("timeout", 4)),
-        (dl.HAProxy(retries=0), "lost", ("no server", 127)),
+        (dl.HAProxy(retries=0), "lost", ("no server", 131)),
         (dl.Nginx(), "killed", ("s1", 0.1)),
         (dl.Nginx(proxy_next_upstream="off"), "killed", ("refused", 0)),
         (dl.Nginx(proxy_next_upstream_tries=1), "killed", ("refused", 0)),

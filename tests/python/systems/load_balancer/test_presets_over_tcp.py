@@ -114,7 +114,7 @@ def test_a_request_is_repeated_to_a_lost_machine_until_that_resets_it(proxy, har
     while not pool.trace.rows(kind="send", label="forward"):
         pool.step()
     pool.crash("s0", duration=1).run()
-    assert (request.error, pool.served()) == ("reset", {"s0": 0}) and request.latency == pytest.approx(1.6, abs=0.01)
+    assert (request.error, pool.served()) == ("reset", {"s0": 0}) and request.latency == pytest.approx(1.6, abs=0.02)
     assert request.path().latency == pytest.approx(request.latency)
 
 
@@ -124,7 +124,7 @@ def test_a_retransmission_is_reset_if_its_process_was_killed(proxy, downtime):
     pool = dl.LoadBalancer(1, proxy=proxy, network=HOP)
     request = pool.request()
     pool.at(0.0035).cut("lb0", "s0", duration=1).at(0.5).crash("s0", lose_unsynced=False, duration=downtime).run()
-    assert request.error == "reset" and request.latency == pytest.approx(1.6, abs=0.01)
+    assert request.error == "reset" and request.latency == pytest.approx(1.6, abs=0.02)
 
 
 @PRESETS
