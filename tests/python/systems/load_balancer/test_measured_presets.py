@@ -20,7 +20,7 @@ FASTER_HOPS = {"h01": "0.5ms", "h16": "0.1ms"}
 OTHER_RING = {"xh07", "xh08", "xh17", "xh20"}
 """Known misses, in which HAProxy's ring gives the servers other shares of the keys."""
 
-BY_CHANCE = {"r21", "y06", "y07"}
+BY_CHANCE = {"r21", "y07"}
 """Known misses of up to 11 points, in which random losses or errors decide when servers are taken out."""
 
 LATE_CHECK = "d18"
