@@ -292,6 +292,10 @@ class ClusterInterface(ReaderInterface):
     def _has_lossy_network(self) -> bool:
         """Return whether the network is known to have been created with a probability of loss."""
 
+    def _uses_tcp(self) -> bool:
+        """Return whether the engine retransmits some of its messages, which a search must then leave to it."""
+        return any(part._uses_tcp() for part in self._named_parts().values())
+
     @abstractmethod
     def _use_ideal_hardware(self) -> None:
         """Remove the costs that the user has not stated, from the whole cluster."""

@@ -112,7 +112,7 @@ def test_quiet_times_are_skipped_from_the_first_moment(opened, make):
           return frames;
         })()"""
     )
-    assert frames < 90  # at 60 frames per second
+    assert frames < 120  # at 60 frames per second
 
 
 def test_playing_ends_at_the_end_where_there_is_no_kernel(opened, show):

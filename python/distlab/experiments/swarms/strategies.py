@@ -86,6 +86,7 @@ class Freedom(NamedTuple):
         lossy, delays = any(name in LOSSES for name in hazards), "delay" in hazards
         lossy |= cluster._has_lossy_network()
         messages = (lossy or delays) and not cluster._traits.forks_by_replay and cluster._driver.can_schedule_messages
+        messages = messages and not cluster._uses_tcp()  # a schedule would lose them for good
         return cls(messages, lossy, delays, messages and lossy and delays and set(CLOCKS) <= set(hazards))
 
 
@@ -219,7 +220,7 @@ def _obstacles(
     if not can_cut and not (can_crash and {*CRASHES, "pause"} & {*names}) and not own:
         found["triggered"] = "one of the hazards crash, pause, isolate and partition"
     if not (freedom.messages and freedom.delays and len(cluster._link_ends()) > 1):
-        found["late"] = found["untimed"] = "the hazard delay, and a network without bandwidth or degraded links"
+        found["late"] = found["untimed"] = "the hazard delay, and a network without bandwidth, degraded links or proxy="
     if not freedom.timers:
         found["untimed"] = f"the hazards delay, {', '.join(CLOCKS)}, and one that loses messages"
     if (missing := found.keys() & {"late", "untimed"}) and cluster._fault_models():

@@ -408,6 +408,9 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         for name in settings.balancers if settings.proxy else ():
             self._world.use_tcp(name, LISTEN_BACKLOG if settings.listen_backlog is None else settings.listen_backlog)
 
+    def _uses_tcp(self) -> bool:
+        return self._settings.proxy is not None
+
     def _check_options(self, given: Mapping[str, Any]) -> None:
         refuse_contention(given["work"], map(self._settings._parallelism_of, self._settings.work))
         if any(self._settings.errors.values()):

@@ -30,8 +30,8 @@ TOLERANCE = Tolerance(
 )
 """The fault model of a pool with the default settings."""
 
-_SILENT_LOSSES = ("crash", "torn_crash", *LOSSES)
-"""The hazards that can lose a request unnoticed by TCP. Any loss lets a search withhold a message forever."""
+_SILENT_LOSSES = ("crash", "torn_crash", "omit")
+"""The hazards that can lose a request on an open connection, so that TCP notices nothing."""
 
 _LONGEST_EJECTION = 10  # as a multiple of the first
 _LONGEST_RETRANSMISSION = 120  # TCP's longest timeout, in seconds

@@ -294,3 +294,13 @@ def test_settings_that_cannot_mean_what_they_say_are_named():
         dl.HAProxy(timeout_server="1m30s")
     with pytest.raises(dl.ParameterError, match="24.8 days.*'25d'"):
         dl.HAProxy(timeout_server="25d")
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("loss", [0, 0.05])
+def test_a_swarm_leaves_the_losses_of_a_connection_to_tcp(loss):
+    def make(seed):
+        return dl.LoadBalancer(2, proxy=dl.HAProxy(), timeout="5s", network=dl.Network(loss=loss), seed=seed)
+
+    assert {"partition", "lossy"} <= set(make(0).tolerance.hazards)
+    assert dl.swarm(make, runs=30).ok
