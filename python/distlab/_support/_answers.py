@@ -212,8 +212,8 @@ class Items(Form):
     """Words, in lower case, that do not change the meaning of this answer, such as the event in question."""
 
     def read(self, typed: Any) -> tuple[Any, ...]:
-        values_are = f"of {', '.join(self.choices)}" if self.choices else "integers"
-        allowed = f"{len(self.labels)} {values_are}, in the order ({', '.join(self.labels)})"
+        """Return the values in the order of the labels. Too few or too many values stay in the typed order."""
+        allowed = self._allowed()
         if isinstance(typed, Set):
             raise ParameterTypeError("answer", typed, allowed)
         labels = [label.lower() for label in self.labels]
@@ -223,16 +223,25 @@ class Items(Form):
         named = list(dict.fromkeys(word for word in words if word in labels))  # "w = 3 votes" names one label twice
         values = [word for word in words if word not in labels]
         is_valid = all(word in known if self.choices else word.isdecimal() for word in values)
-        if not is_valid or len(values) != len(labels) or sorted(named or labels) != sorted(labels):
+        if not is_valid or (named and len(named) != len(values)):
             raise ParameterError("answer", typed, allowed)
-        by_label = dict(zip(named or labels, values, strict=True))
-        return tuple(known[by_label[label]] if self.choices else int(by_label[label]) for label in labels)
+        if len(named) == len(labels):
+            values = [values[named.index(label)] for label in labels]
+        return tuple(known[value] if self.choices else int(value) for value in values)
+
+    def hint(self, typed: Any, right: Any) -> str:
+        count = len(self.read(typed))
+        return "" if count == len(right) else f"Give {self._allowed()}; your answer has {count}."
 
     def is_slip(self, wrong: Any, right: Any) -> bool:
         pairs = [(given, value) for given, value in zip(wrong, right, strict=True) if given != value]
         if self.choices:
             return len(pairs) == 1
         return all(abs(given - value) == 1 for given, value in pairs)  # a miscount carries over to the later values
+
+    def _allowed(self) -> str:
+        values_are = f"of {', '.join(self.choices)}" if self.choices else "integers"
+        return f"{len(self.labels)} {values_are}, in the order ({', '.join(self.labels)})"
 
 
 @dataclass(frozen=True)

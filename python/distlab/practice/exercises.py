@@ -192,12 +192,12 @@ class Exercise(Savable):
         Returns
         -------
         Feedback
-            Counts as true if the answer is right. Blank text and None are wrong.
+            Counts as true if the answer is right. Blank text, None, and too few or too many values are wrong.
 
         Raises
         ------
         ParameterError, ParameterTypeError
-            If the answer does not have the form for which the question asks.
+            If the answer cannot be read in the form for which the question asks.
 
         Examples
         --------
@@ -214,12 +214,11 @@ class Exercise(Savable):
         named = [mistake for position, mistake in enumerate(self.mistakes, 1) if position in matches]
         if matches == [0]:
             return Feedback(True, "Right.", None)
-        cause = ""
-        if named:
-            is_slip = self._form.is_slip(self.mistakes[named[0]], self.answer)
-            cause = f" That {'may be a slip, or' if is_slip else 'is'} the result of {named[0]}."
-        message = f"Wrong.{cause} {self._form.hint(answer, self.answer)}"
-        return Feedback(False, message.strip(), named[0] if named else None)
+        if not named:
+            return Feedback(False, f"Wrong. {self._form.hint(answer, self.answer)}".strip(), None)
+        is_slip = self._form.is_slip(self.mistakes[named[0]], self.answer)
+        cause = f"That {'may be a slip, or' if is_slip else 'is'} the result of {named[0]}."
+        return Feedback(False, f"Wrong. {cause}", named[0])
 
     def plot(self, ax: Axes | None = None, *, answers: bool = False) -> Axes:
         """Plot the space-time diagram, the logs or the history of the question.

@@ -27,14 +27,14 @@ TYPED = [
      [0xE489D0, "1.5e7"], ["e489g1"]),
     ("replacement", 39, [7, "7 page faults", "07", 7.0], [7.4, "30"], ["9 hits"]),
     ("lamport", 39, ["2 3 4 5", [2, 3, 4, 5], np.arange(2, 6), "i=5, f=2, g=3 and h=4", {"i": 5, "h": 4, "g": 3, "f": 2}],
-     ["5 4 3 2", "i=2, h=3, g=4, f=5"], ["2 3 4", "2 3 4 5 6", "-2 3 4 5", "2.3 4.5", {2, 3, 4, 5}, "f=2 f=3 h=4 i=5"]),
-    ("vector", 39, ["<3,4,3>", "[3; 4; 3]", dl.clocks.Vector([3, 4, 3]), "P2: 4, P1: 3, P3: 3"], ["3 3 4"], ["343"]),
+     ["5 4 3 2", "i=2, h=3, g=4, f=5", "2 3 4", "2 3 4 5 6", "f=2, g=3"], ["-2 3 4 5", "2.3 4.5", {2, 3, 4, 5}, "f=2 f=3 h=4 i=5"]),
+    ("vector", 39, ["<3,4,3>", "[3; 4; 3]", dl.clocks.Vector([3, 4, 3]), "P2: 4, P1: 3, P3: 3"], ["3 3 4", "343"], ["3 4 x"]),
     ("concurrent", 39, ["k, j and e", {"e", "j", "k"}, "ejk"], ["none", [], "e", "all"], ["e, j, z", "not a", "e-k"]),
     ("cuts", 39, ["C1, c5, C4", "1 4 5", [5, 4, 1]], ["C1", "\u2205"], ["C6", {"C1": True, "C4": False, "C5": True}]),
     ("raft-vote", 39, ["S2 S3 S4 S7", "S2 S3 S4 S5 S7"], ["S2 S3 S4"], ["S2-S4, S7"]),
-    ("raft-log", 39, ["2, 2, 3", "3 deleted, 2 rejected, prevLogIndex 2"], ["3, 2, 2"], ["2"]),
+    ("raft-log", 39, ["2, 2, 3", "3 deleted, 2 rejected, prevLogIndex 2"], ["3, 2, 2", "2"], ["two"]),
     ("two-phase-commit", 39, ["commit blocks wait ABORT commit", "CWWAC", "2: wait, 1. commit, 3) w, 4 - a, case 5 c"],
-     ["CWWAA"], ["commit"]),
+     ["CWWAA", "commit"], ["maybe"]),
     ("ring", 39, ["ADDDBA", "96 -> D, 80 -> A, 164 -> D, 191 -> D, 204 -> B, key 253 - A"], ["AAAACC"], ["CCAAAE"]),
     ("queue", 7102, ["35,714", "35,7"], ["35,814"], []),
     ("translation", 7102, ["111110000001", "1111 10000001"], ["111110000011"], []),
@@ -111,6 +111,26 @@ def test_three_digits_are_right_even_if_a_mistake_gives_them_too():
 
 def test_a_coarse_rounding_is_asked_for_more_digits():
     assert "more digits" in dl.exercise("queue", 39).check("0.09 s").message
+
+
+@pytest.mark.parametrize("kind", ["lamport", "vector", "raft-log", "two-phase-commit", "ring", "quorum:votes"])
+def test_too_few_or_too_many_values_are_wrong_and_the_feedback_counts_them(kind):
+    problem = dl.exercise(kind, 39)
+    for values in (problem.answer[:-1], [*problem.answer, problem.answer[0]]):
+        for typed in (values, ",".join(map(str, values))):
+            feedback = problem.check(typed)
+            assert not feedback and feedback.mistake is None
+            assert re.fullmatch(
+                rf"Wrong. Give {len(problem.answer)} .*; your answer has {len(values)}.", feedback.message
+            )
+
+
+@pytest.mark.parametrize("kind", ["queue", "emat", "quorum:availability"])
+def test_a_named_mistake_gets_no_other_advice(kind):
+    for seed in range(100):
+        problem = dl.exercise(kind, seed)
+        for mistake, answer in problem.mistakes.items():
+            assert problem.check(answer).message.endswith(f"the result of {mistake}."), seed
 
 
 def test_a_teachers_own_exercise_keeps_its_tolerance():
