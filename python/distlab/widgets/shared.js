@@ -233,6 +233,7 @@ const CSS = `
 .dlst-tip dl{display:grid;grid-template-columns:auto 1fr;gap:0 8px;margin:2px 0 0}
 .dlst-tip dt{color:var(--soft)}
 .dlst-tip dd{margin:0}
+@media print{.dlst{print-color-adjust:exact}.dlst-body{contain:strict}.dlst-tip{display:none}}
 `;
 
 /** Creates an element with attributes and children. Text is never parsed as HTML. */
