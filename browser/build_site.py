@@ -61,7 +61,11 @@ def write_jupyterlite(course: Path, wheels: list[Path], preloaded: list[str]) ->
         "litePluginSettings": {f"{KERNEL}:kernel": kernel},
         "settingsOverrides": {
             "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5},
-            "@jupyterlab/notebook-extension:tracker": {"autoStartDefaultKernel": True},
+            "@jupyterlab/notebook-extension:tracker": {
+                "autoStartDefaultKernel": True,
+                "maxNumberOutputs": 1000,  # more than web/lab_output.js keeps, or the last ones would be hidden
+                "windowingMode": "none",  # a browser prints only the cells that are drawn, and cannot wait for others
+            },
         },
     }
     extensions = [str(path) for path in wheels if path.name.startswith(("anywidget-", "jupyterlab_widgets-"))]
@@ -84,14 +88,23 @@ def write_jupyterlite(course: Path, wheels: list[Path], preloaded: list[str]) ->
 def add_extension(course: Path, version: str) -> None:
     """Add the site's extension to JupyterLab, and the script and the styles that its page needs before that."""
     (folder := course / "extensions/distlab").mkdir(exist_ok=True)
-    (folder / "extension.js").write_text(f"{{\n{script('supervisor.js', 'lab_extension.js')}}}\n", encoding="utf-8")
+    code = script("supervisor.js", "lab_output.js", "lab_extension.js")
+    (folder / "extension.js").write_text(f"{{\n{code}}}\n", encoding="utf-8")
     settings = json.loads((path := course / "jupyter-lite.json").read_text(encoding="utf-8"))
     extension = {"name": "distlab", "load": f"extension.js?{version}", "extension": "./extension"}
     settings["jupyter-config-data"]["federated_extensions"].append(extension)
     path.write_text(json.dumps(settings, indent=1), encoding="utf-8")
     page = (path := course / "lab/index.html").read_text(encoding="utf-8")
     page = page.replace("<link", f"<script>\n{script('failures.js', 'lab_start.js')}</script>\n<link", 1)
-    path.write_text(page.replace("</head>", f"<style>\n{script('lab.css')}</style></head>"), encoding="utf-8")
+    styles = script("lab.css") + light_print(course)
+    path.write_text(page.replace("</head>", f"<style>\n{styles}</style></head>"), encoding="utf-8")
+
+
+def light_print(course: Path) -> str:
+    """Return the style that prints in the colours of JupyterLab's light theme, since browsers print no background."""
+    theme = (course / "build/themes/@jupyterlab/theme-light-extension/index.css").read_text(encoding="utf-8")
+    (variables,) = re.findall(r":root\{[^}]*\}", theme)
+    return f"@media print {{ html{variables} }}\n"
 
 
 def write_notebooks(course: Path) -> None:

@@ -50,7 +50,7 @@ RUNTIME = {"pyodide.js": "pyodide.mjs", "pyodide.asm.js": "pyodide.asm.mjs", "py
 """The files of Pyodide by their names in the site. nginx has no content type for ``.mjs``."""
 
 PACKED_WASM = "pyodide.asm.wasm.gzip"
-OWN_MODULES = ("sitecustomize.py", "_distlab_signals.py", "_distlab_live.py")
+OWN_MODULES = ("sitecustomize.py", "_distlab_signals.py", "_distlab_kernel.py", "_distlab_live.py")
 
 SITE_PACKAGES, STDLIB = "/lib/python3.14/site-packages", "/lib/python314.zip"
 _ENVIRONMENT = {

@@ -71,6 +71,34 @@ function superviseKernels(app, client) {
   client.interrupt = (id) => (supervisors.get(id)?.stop(), interrupt(id));
 }
 
+/** Passes all messages of each kernel through a limiter of `lab_output.js`. */
+function limitOutputs(client) {
+  client.changed.connect((_, { newValue: kernel }) => {
+    if (!kernel) return;
+    const limiter = new OutputLimiter(kernel._sendMessage);
+    kernel._sendMessage = (message) => limiter.add(message);
+  });
+  // The prompt of input() comes from the client, and must not overtake what was printed before.
+  client._kernelSends.get = (id) => client._kernels.get(id)?._sendMessage;
+}
+
+/** Answers the request for a kernel's widgets, which JupyterLite ignores. Saved widgets would be "loading" forever. */
+function listWidgets(client, { KernelMessage }) {
+  client.changed.connect((_, { newValue: kernel }) => {
+    if (!kernel) return;
+    const handle = kernel.handleMessage.bind(kernel);
+    kernel.handleMessage = async (request) => {
+      const { header } = request;
+      if (header.msg_type === "comm_info_request") {
+        const reply = { msgType: "comm_info_reply", channel: "shell", session: header.session, parentHeader: header };
+        const content = await kernel.commInfoRequest(request.content);
+        kernel._sendMessage(KernelMessage.createMessage({ ...reply, content }));
+      }
+      return handle(request);
+    };
+  });
+}
+
 /** Lets a notebook that was open at the last visit start its Python only when it is shown. */
 function deferKernels(app) {
   const starts = new WeakMap();
@@ -206,6 +234,7 @@ function keepNames(drive) {
     if (file.type === "directory")
       for (const { name } of file.content) await drive.rename(`${path}/${name}`, `${newPath}/${name}`);
     await drive.forgetPath(path);
+    await (await drive.checkpoints).removeItem(newPath); // those of a replaced file
     drive.fileChanged.emit({ type: "rename", oldValue: { path }, newValue: moved });
     return moved;
   };
@@ -225,10 +254,39 @@ function reportFileErrors({ DriveContentsProcessor: { prototype } }) {
   };
 }
 
+/** Keeps the tab of a file that a rename replaces from saving its old contents over the new ones. */
+function followRenames({ shell, serviceManager: { contents, sessions } }) {
+  const isAt = (found, path) => found?.path === contents.normalize(path); // Python's paths start with a slash
+  const tabsOf = (path) => [...shell.widgets("main")].filter((tab) => isAt(tab.context, path));
+  const rename = contents.rename.bind(contents);
+  contents.rename = async (path, newPath) => {
+    const [isOpen, replaced] = [tabsOf(path).length > 0, tabsOf(newPath)];
+    const session = [...sessions.running()].find((running) => isAt(running, newPath));
+    const moved = await rename(path, newPath);
+    for (const tab of replaced) {
+      if (isOpen) tab.dispose();
+      else await tab.context.revert().catch(() => tab.dispose());
+    }
+    // The renamed notebook brings its own Python.
+    if (isOpen && session) await sessions.shutdown(session.id);
+    return moved;
+  };
+}
+
+/** Returns the path to which the user's rename leads, and refuses one under which the file would be lost. */
+function checkedPath(path, newPath) {
+  if (newPath.startsWith(`${path}/`)) throw new Error(`"${path}" cannot be moved into itself.`);
+  const isHidden = (some) => some.split("/").at(-1).startsWith(".");
+  if (isHidden(newPath) && !isHidden(path))
+    throw new Error(`"${newPath}" would be hidden. Choose a name that does not start with a dot.`);
+  return path.endsWith(".ipynb") && !newPath.endsWith(".ipynb") ? `${newPath}.ipynb` : newPath;
+}
+
 /** Makes a rename ask before it replaces a file, and a new file take a name that is free. */
 function preventOverwrites(contents, drive, { DriveContentsProcessor }, { Dialog, showDialog }) {
   const rename = contents.rename.bind(contents);
-  contents.rename = async (path, newPath) => {
+  contents.rename = async (path, typedPath) => {
+    const newPath = checkedPath(path, typedPath);
     if (path === newPath) return contents.get(path, { content: false });
     const [source, target] = await Promise.all(
       [path, newPath].map((name) => contents.get(name, { content: false }).catch(unlessMissing)),
@@ -303,12 +361,15 @@ let sharedPackages;
     const activate = (app, client, drive) => {
       app.restored.then(() => (clearTimeout(startTimer), notify("start")));
       superviseKernels(app, client);
+      limitOutputs(client);
+      listWidgets(client, services);
       deferKernels(app);
       keepBytes(drive, lite);
       keepLists(drive, lite);
       keepNames(drive);
       convertForLab(drive);
       reportFileErrors(lite);
+      followRenames(app);
       preventOverwrites(app.serviceManager.contents, drive, lite, apputils);
       printInBrowser(app, apputils);
       fitNarrowScreens(app);

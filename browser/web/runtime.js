@@ -12,6 +12,8 @@ const SIGINT = 2,
 const POLL_MS = 500;
 /** The time without a byte after which a download is reported as stalled. */
 const STALL_MS = 20_000;
+/** The number of messages after which the worker asks the page for a receipt. */
+const RECEIPT_MESSAGES = 100;
 
 const nativeFetch = fetch.bind(self);
 const tell = (kind, value) => postMessage({ distlab: kind, value });
@@ -93,29 +95,43 @@ function serve(responses) {
 
 // -- signals -----------------------------------------------------------------------------------------
 
-/** An object URL that the page revokes for Stop. A busy worker gets no messages, but it can request a URL. */
+/** Returns whether the page has revoked an object URL. A busy worker gets no messages, but it can request a URL. */
+function isRevoked(url) {
+  try {
+    const request = new XMLHttpRequest();
+    request.open("GET", url, false);
+    request.send();
+    return false;
+  } catch (error) {
+    return error.name === "NetworkError";
+  }
+}
+
+/** Makes the worker wait while the page is behind with its messages. The page would see Stop only after all of them. */
+function awaitReceipts() {
+  const post = postMessage.bind(self);
+  let count = 0,
+    receipt;
+  self.postMessage = (...parts) => {
+    post(...parts);
+    if (++count % RECEIPT_MESSAGES) return;
+    while (receipt && !isRevoked(receipt));
+    post({ distlab: "receipt", value: (receipt = URL.createObjectURL(new Blob())) });
+  };
+}
+
+/** An object URL that the page revokes for Stop. */
 class StopToken {
   renew() {
     this.url = URL.createObjectURL(new Blob());
     // A content security policy may forbid the request. The page then offers a restart in place of Stop.
-    if (this.isRevoked()) this.url = null;
+    if (isRevoked(this.url)) this.url = null;
     tell("token", this.url);
-  }
-
-  isRevoked() {
-    try {
-      const request = new XMLHttpRequest();
-      request.open("GET", this.url, false);
-      request.send();
-      return false;
-    } catch (error) {
-      return error.name === "NetworkError";
-    }
   }
 
   /** Returns whether Stop was pressed since the last call. */
   take() {
-    if (!this.url || !this.isRevoked()) return false;
+    if (!this.url || !isRevoked(this.url)) return false;
     this.renew();
     return true;
   }
@@ -165,11 +181,24 @@ function stackGuard(module) {
   };
 }
 
+/** Returns a function that makes Python check for signals sooner while its calls are slow, such as writes of long texts. */
+function signalPacer(module) {
+  const clock = module.__Py_emscripten_signal_clock >>> 2;
+  let calls = 1,
+    last = 0;
+  return (now) => {
+    calls = now - last > POLL_MS / 2 ? 1 : 2 * calls;
+    module.HEAP32[clock] = Math.min(module.HEAP32[clock], calls);
+    last = now;
+  };
+}
+
 /** Installs the interrupt buffer, and handles the page's messages. */
 function installSignals(pyodide) {
   const python = pyodide.pyimport("_distlab_signals");
   const token = new StopToken(),
-    checkStack = stackGuard(pyodide._module);
+    checkStack = stackGuard(pyodide._module),
+    pace = signalPacer(pyodide._module);
   let nextPoll = 0,
     isMuted = false;
   token.renew();
@@ -178,6 +207,7 @@ function installSignals(pyodide) {
       const overflow = checkStack();
       if (overflow) return overflow;
       const now = Date.now();
+      pace(now);
       if (Math.abs(now - nextPoll + POLL_MS) < POLL_MS || isMuted) return 0;
       nextPoll = now + POLL_MS;
       return token.take() ? SIGINT : 0;
@@ -227,7 +257,9 @@ export async function loadPyodide({ archives = [], ...options }) {
       throw new Error(`A package is damaged. ${TELL_HOST}`);
     reportDeath(pyodide);
     repairDrives(pyodide);
+    if (options.packages.includes("pyodide-kernel")) pyodide.pyimport("_distlab_kernel");
     installSignals(pyodide);
+    awaitReceipts();
     return pyodide;
   } catch (error) {
     tell("ended", `Python could not start. ${error.message}`);

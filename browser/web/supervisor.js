@@ -11,6 +11,7 @@ class Supervisor {
     this.ended.catch(() => {});
     worker.addEventListener("message", ({ data }) => {
       if (data?.distlab === "token") this.token = data.value;
+      else if (data?.distlab === "receipt") URL.revokeObjectURL(data.value);
       else if (data?.distlab === "ended") this.end(data.value);
       else if (data?.distlab) report(data.distlab, data.value);
     });

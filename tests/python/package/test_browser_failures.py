@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -90,6 +91,87 @@ def test_the_stop_button_ends_a_cell_and_keeps_the_variables(tab, directives):
         assert text_of(tab.run("time.sleep(0.5); kept")) == "42"
         assert "did not return within 0.2 s" in text_of(tab.run(STUCK.format(limit=0.2)))
         assert tab.page.locator(ALERT).count() == 0
+
+
+FLOODS = {
+    "lines": "print('still running', count)",
+    "stderr": "print('still running', count, file=sys.stderr)",
+    "logging": "logging.warning('still running %s', count)",
+    "both streams": "print('still running'); print(count, file=sys.stderr)",
+    "one line": "print('still running', count, end=' ')",
+    "huge lines": "print('still running ' * 100_000 + str(count))",
+    "progress": "print('\\rstill running', count, end='')",
+    "display": "display(f'still running {count}')",
+    "animation": "clear_output(wait=True); print('still running', count)",
+    "updates": "handle.update(f'still running {count}')",
+    "widget": "label.value = str(count)",
+}
+FLOOD = """
+import ipywidgets, itertools, logging, sys
+from IPython.display import clear_output
+label, handle = ipywidgets.Label(), display("still running", display_id=True)
+for count in itertools.count(): {}
+"""
+
+
+def test_stop_ends_each_loop_that_floods_the_page_and_its_error_is_shown(tab, host):
+    tab.open(host, "README.ipynb").run("kept = 42")
+    for name, statement in FLOODS.items():
+        tab.run(FLOOD.format(statement), wait=False)
+        tab.wait_for_output("still running")
+        tab.page.wait_for_timeout(3000)
+        tab.stop()
+        tab.wait(f"{NOTEBOOK}.content.activeCell.outputArea.node.textContent.includes('KeyboardInterrupt')")
+        *outputs, _ = tab.cells()[-1]["outputs"]
+        assert len(outputs) < 500 and len(text_of(outputs)) < 500_000, name
+        kept, count = map(int, text_of(tab.run("print(kept, count)")).split())
+        if name not in ("animation", "widget"):  # the error may clear the last frame
+            assert re.search(rf"\b({count}|{count - 1})\b", text_of(outputs)[-300:]), name
+        assert kept == 42 and tab.page.locator(ALERT).count() == 0, name
+        tab.command("notebook:clear-all-cell-outputs")
+
+
+def test_capped_output_keeps_its_start_and_its_end_and_counts_the_rest(tab, host):
+    def omitted(code, unit):
+        start, note, end = re.split(r"\[Omitted here: (.*)\]\n", text_of(tab.run(code)))
+        return start, int(re.search(rf"([\d,]+) {unit}", note)[1].replace(",", "")), end
+
+    tab.open(host, "README.ipynb")
+    for total, code in (
+        (10_000, "for n in range(10_000): print(n)"),
+        (10**6, "print('\\n'.join(map(str, range(10**6))))"),
+    ):
+        start, count, end = omitted(code, "lines")
+        first, last = ([*map(int, text.split())] for text in (start, end))
+        assert len(first) > 1000 and len(last) > 100
+        assert first == [*range(len(first))] and last == [*range(len(first) + count, total)]
+    start, count, end = omitted("print('a' + 'x' * 10**6 + 'z', end='')", "characters")
+    assert (start[0], len(start) + count + len(end), end[-1]) == ("a", 10**6 + 2, "z")
+    start, count, end = omitted("for n in range(1000): display([n])", "other outputs")
+    assert start.startswith("[0][1]") and end.endswith("[999]") and (start + end).count("[") + count == 1000
+    memory = "pyodide_js._module.HEAP8.length"
+    tab.run(f"import pyodide_js; before = {memory}\nfor n in range(300): print(str(n) * 500_000)")
+    assert int(text_of(tab.run(f"{memory} - before"))) < 10**8
+    for total in (1900, 2100):  # the second ends within the lines that are held back
+        assert text_of(tab.run(f"for n in range({total}): print(n)")).split() == [*map(str, range(total))]
+
+
+def test_output_arrives_in_order_and_while_the_cell_runs(tab, host):
+    code = "import sys, time\nfrom IPython.display import clear_output\n"
+    outputs = tab.open(host, "README.ipynb").run(f"{code}print(1); display(2); print(3, file=sys.stderr); print(4); 5")
+    assert text_of(outputs) == "1\n23\n4\n5"
+    assert text_of(tab.run("for n in range(3000): print(n); clear_output(wait=True)")) == "2999\n"
+    redirected = "import ipywidgets\nout = ipywidgets.Output()\nprint(1)\nwith out: print('x\\n' * 5000)\nprint(2)"
+    assert text_of(tab.run(redirected)) == "1\n2\n"
+    tab.run("print('x\\n' * 5000 + 'so' + ' far'); time.sleep(600)", wait=False)
+    tab.wait_for_output("so far")
+    tab.stop()
+    tab.wait_for_output("ename")
+    tab.run("print('x\\n' * 5000 + 'Your name?'); input()", wait=False)
+    tab.page.locator(".jp-Stdin-input").fill("Ada")
+    tab.page.keyboard.press("Enter")
+    tab.wait_for_output("execute_result")
+    assert re.search(r"x\nYour name\?\n\s*Ada\n'Ada'$", text_of(tab.cells()[-1]["outputs"]))
 
 
 def test_recursion_raises_and_a_dead_python_says_so(tab, host):
@@ -194,6 +276,83 @@ def test_a_rename_asks_before_it_overwrites_and_a_new_file_takes_a_free_name(tab
     )
     code = "import os; os.replace('untitled.txt', '0 work.txt'); open('0 work.txt').read()"
     assert text_of(tab.run(code)) == "'uploaded'"
+
+
+def notebook_of(text):
+    cell = {"cell_type": "code", "id": "only", "metadata": {}, "source": text, "outputs": [], "execution_count": None}
+    return json.dumps({"cells": [cell], "metadata": {}, "nbformat": 4, "nbformat_minor": 5})
+
+
+def open_file(tab, name):
+    tab.page.evaluate(
+        "async (path) => { await (await jupyterapp.commands.execute('docmanager:open', { path })).context.ready; }",
+        name,
+    )
+
+
+def tabs_of(tab, name):
+    """Return the contents of each tab with this file."""
+    script = """(path) => [...jupyterapp.shell.widgets("main")]
+      .filter((tab) => tab.context?.path === path).map((tab) => tab.context.model.toString())"""
+    return tab.page.evaluate(script, name)
+
+
+def test_a_rename_onto_an_open_file_leaves_one_tab_with_the_new_contents(tab, host):
+    tab.open(host, "README.ipynb").run("import os; os.mkdir('week')")
+    for target, source, is_open, mover in (
+        ("0 a.ipynb", "0 b.ipynb", True, "list"),
+        ("0 c.txt", "0 d.txt", False, "list"),
+        ("week/e.txt", "e.txt", True, "drag"),
+        ("f.txt", "g.txt", True, "python"),
+        ("h.txt", "i.txt", False, "python"),
+    ):
+        save(tab, target, notebook_of("# replaced")), save(tab, source, notebook_of("# moved"))
+        for name in (target, source)[: 1 + is_open]:
+            open_file(tab, name)
+            if name.endswith(".ipynb"):
+                tab.opened()
+        if mover == "python":
+            open_file(tab, "README.ipynb")
+            tab.run(f"os.replace({source!r}, {target!r})")
+        else:
+            if mover == "list":
+                rename(tab, source, target)
+            else:
+                tab.page.evaluate(f"() => {{ {FILES}.rename({source!r}, {target!r}); }}")
+            tab.page.locator(".jp-Dialog").get_by_role("button", name="Overwrite").click()
+        tab.page.wait_for_timeout(1000)
+        assert ["# moved" in text for text in tabs_of(tab, target)] == [True], target
+    tab.command("docmanager:save-all")
+    assert "# moved" in read(tab, "0 a.ipynb") and tab.page.locator(".jp-Dialog").count() == 0
+    assert tab.page.evaluate(KERNELS) == ["0 a.ipynb", "README.ipynb"]
+
+
+def test_no_rename_hides_a_notebook_or_makes_it_another_kind_of_file(tab, host):
+    tab.open(host, "README.ipynb").run("import os; os.mkdir('week'); open('week/work.txt', 'w').write('kept')")
+    save(tab, "0 draft.ipynb", notebook_of("# mine"))
+    for name, typed in (("0 draft.ipynb", "0 hw1"), ("0 hw1.ipynb", "0 hw1.2")):
+        rename(tab, name, typed)
+        tab.page.locator(".jp-DirListing-item", has_text=f"{typed}.ipynb").wait_for(timeout=10_000)
+    rename(tab, "0 hw1.2.ipynb", ".ipynb")
+    assert "hidden" in tab.page.locator(".jp-Dialog").inner_text()
+    tab.page.keyboard.press("Escape")
+    open_file(tab, "0 hw1.2.ipynb")
+    assert tab.cells()[0]["source"] == "# mine"
+    # Cutting a folder, and pasting it inside, asks for this.
+    assert "itself" in tab.page.evaluate(f"() => {FILES}.rename('week', 'week/week').catch((error) => error.message)")
+    assert read(tab, "week/work.txt") == "kept"
+
+
+def test_after_a_reload_a_player_is_a_picture_and_another_widget_asks_for_a_run(tab, host):
+    tab.open(host, "README.ipynb").run("import ipywidgets; ipywidgets.IntSlider()")
+    tab.run("import distlab as dl; dl.player(dl.Raft(3), until='0.3s')")
+    tab.page.locator(".distlab-picture").wait_for()
+    tab.command("docmanager:save")
+    tab.page.reload()
+    tab.opened().page.locator(".jp-OutputArea img").wait_for()
+    tab.wait(f"!{NOTEBOOK}.node.textContent.includes('Loading widget')")
+    failed = tab.page.locator(".jp-OutputArea-output.jupyter-widgets:visible")
+    assert "Run the cell" in failed.evaluate("(output) => getComputedStyle(output, '::after').content")
 
 
 def test_a_teachers_files_reach_python_byte_for_byte(tab, tmp_path):
@@ -367,16 +526,44 @@ def test_a_second_visit_finds_new_files_and_starts_one_python(tab, tmp_path):
         tab.page.get_by_role("button", name="a widget").wait_for(state="attached")
 
 
+def printed_text(tab, folder):
+    tab.page.pdf(path=(path := folder / "notebook.pdf"))
+    return subprocess.run(["pdftotext", "-layout", path, "-"], capture_output=True, text=True, check=True).stdout
+
+
+def test_a_print_right_after_opening_has_every_cell_and_output(tab, host, tmp_path):
+    tab.page.add_init_script("window.requestIdleCallback = () => 0")  # as in a browser that is busy
+    text = "".join(printed_text(tab.open(host, "27_practice.ipynb"), tmp_path).split())
+    cells = tab.page.evaluate(f"{NOTEBOOK}.model.toJSON().cells")
+    wanted = [line.lstrip("# ") for cell in cells for line in cell["source"].splitlines() if line.startswith("## ")]
+    for cell in tab.cells():
+        wanted += [cell["source"].splitlines()[-1], *(output.get("text", "")[-30:] for output in cell["outputs"])]
+    assert len(wanted) > 30 and [part for part in wanted if "".join(part.split()) not in text] == []
+    tab.run("for number in range(100): display(f'output {number}')")
+    assert re.findall(r"output (\d+)", printed_text(tab, tmp_path))[-100:] == [*map(str, range(100))]
+
+
+def test_a_print_in_the_dark_theme_has_dark_text_and_nothing_covers_a_player(tab, host, tmp_path):
+    tab.open(host, "README.ipynb").run("import distlab as dl; dl.player(dl.Raft(3), until='0.3s')")
+    tab.page.evaluate("() => { jupyterapp.commands.execute('apputils:change-theme', { theme: 'JupyterLab Dark' }); }")
+    tab.wait("document.body.dataset.jpThemeLight === 'false' && !document.getElementById('jupyterlab-splash')")
+    node = tab.page.evaluate("[...document.querySelectorAll('*')].find((each) => each.player).player.ring.nodes[1]")
+    tab.page.locator(".dlpl .dlst-stage canvas").hover(position={"x": node["x"], "y": node["y"]})
+    assert "election timer" in tab.page.locator(".dlst-tip:visible").inner_text()
+    assert "voted" not in printed_text(tab, tmp_path)
+    tab.page.emulate_media(media="print")
+    for text in (".jp-RenderedMarkdown p", ".jp-CodeCell .cm-line"):
+        colour = tab.page.locator(text).first.evaluate("(element) => getComputedStyle(element).color")
+        assert max(map(int, re.findall(r"\d+", colour)[:3])) < 100, text
+
+
 def test_printing_prints_the_whole_notebook_and_nothing_else(tab, host, tmp_path):
     tab.open(host, "05_clocks.ipynb").wait(IS_IDLE)
     tab.run("\n".join(f"# line {number}" for number in range(150)) + "\nprint('a long line ' * 30 + 'ends' + ' here')")
     tab.page.evaluate("window.print = () => (window.isPrinted = true), 0")
     tab.command("apputils:print")
     tab.wait("window.isPrinted")
-    tab.page.pdf(path=tmp_path / "notebook.pdf")
-    text = subprocess.run(
-        ["pdftotext", tmp_path / "notebook.pdf", "-"], capture_output=True, text=True, check=True
-    ).stdout
+    text = printed_text(tab, tmp_path)
     cells = tab.page.evaluate(f"{NOTEBOOK}.model.toJSON().cells")
     headings = [
         line.lstrip("# ")

@@ -89,7 +89,7 @@ def test_a_page_runs_and_shows_the_results_of_the_manual(tab, host, name):
 
 
 def scroll_to(tab, code):
-    """Scroll to the output of the first cell that contains this code. JupyterLab draws only the cells in view."""
+    """Scroll to the output of the first cell that contains this code."""
     script = f"""async (code) => {{
       const notebook = {NOTEBOOK}.content;
       await notebook.scrollToItem(notebook.widgets.findIndex((cell) => cell.model.sharedModel.source.includes(code)), "end");
