@@ -1,11 +1,14 @@
 //! Asks whether the memory suffices while a value is read. A small file can describe a large table.
 use std::cell::Cell;
 
-thread_local! { static CHECK: Cell<Option<fn(usize) -> bool>> = const { Cell::new(None) } }
+/// A function that returns `true` if so many more bytes fit into memory.
+pub type Check = fn(usize) -> bool;
+
+thread_local! { static CHECK: Cell<Option<Check>> = const { Cell::new(None) } }
 
 /// Runs `body`, in which `check` answers for [`fits`] on this thread.
-pub fn checked_by<R>(check: fn(usize) -> bool, body: impl FnOnce() -> R) -> R {
-    struct Restore(Option<fn(usize) -> bool>);
+pub fn checked_by<R>(check: Check, body: impl FnOnce() -> R) -> R {
+    struct Restore(Option<Check>);
     impl Drop for Restore {
         fn drop(&mut self) {
             CHECK.set(self.0);

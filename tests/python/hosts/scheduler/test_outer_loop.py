@@ -8,9 +8,11 @@ import warnings
 import pytest
 
 import distlab as dl
+from distlab._usercode import current_run
 from distlab.errors._warn import _BLOCK
 from support.scripts import run_script
 
+OF_A_RUN = (_BLOCK, current_run._current)
 VARIABLE = contextvars.ContextVar("variable", default="unset")
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*(EventLoopPolicy|event_loop_policy):DeprecationWarning")
@@ -24,7 +26,7 @@ def surroundings():
         asyncio.get_event_loop_policy(),
         sys.get_asyncgen_hooks(),
         sys.get_coroutine_origin_tracking_depth(),
-        {variable: value for variable, value in contextvars.copy_context().items() if variable is not _BLOCK},
+        {variable: value for variable, value in contextvars.copy_context().items() if variable not in OF_A_RUN},
     )
 
 
@@ -101,7 +103,6 @@ def test_a_host_does_not_use_the_policy_of_the_outside():
 CELL = """
 import asyncio, logging, sys, time
 import distlab as dl
-from distlab.errors._warn import _BLOCK
 
 logging.basicConfig(stream=sys.stdout, format="%(message)s")
 
@@ -151,7 +152,6 @@ def test_hosts_run_under_a_reentrant_outer_loop(tmp_path, early):
     script = f"""
         import asyncio, nest_asyncio2
         import distlab as dl
-from distlab.errors._warn import _BLOCK
 
         async def work():
             tasks = [asyncio.create_task(asyncio.sleep(1, number)) for number in range(20)]
