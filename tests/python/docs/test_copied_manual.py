@@ -81,7 +81,7 @@ def test_every_copy_is_a_valid_notebook(cells):
 @pytest.mark.thorough
 def test_the_files_that_the_wheel_includes_give_the_same_notebooks(tmp_path):
     for rule in PROJECT["tool"]["maturin"]["include"]:
-        for source in ROOT.glob(rule["path"]):
+        for source in ROOT.glob(rule["path"]) if rule.get("format") != "sdist" else ():
             target = tmp_path / rule["to"] / source.relative_to(ROOT)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, target)

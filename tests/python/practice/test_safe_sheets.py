@@ -179,8 +179,8 @@ def test_column_0_takes_whole_lines(tmp_path):
         ("Ann,1\nBo,2,3\n", "1", "the same 2 or more cells"),
         ("Name,Grade\nAnn,1\nDoe, Jane,2\n", "Name", "line 3"),
         ("Name,Grade\nAnn,1\n,2\n", "Name", "line 3"),
-        ('Name,Grade\n"Ann,1\nBo,2\n', "Name", "line 3"),
-        ('Name,Grade\n"Ann,1\n"Bo",2\n', "Name", "line 3"),
+        ('Name,Grade\n"Ann,1\nBo,2\n', "Name", "line 2"),
+        ('Name,Grade\n"Ann,1\n"Bo",2\n', "Name", "line 2"),
         ("Name,Grade\n", "Name", "from 1 to 2,000"),
     ],
 )

@@ -24,8 +24,8 @@ from support.tiers import scaled
 RUNS = int(os.environ.get("DISTLAB_CAMPAIGN_RUNS", scaled(3, 50)))
 FIRST_SEED = int(os.environ.get("DISTLAB_CAMPAIGN_SEED", "0"))
 
-REFUSED = [("Generals", "late"), ("Generals", "triggered"), ("ThreePhaseCommit", "late")]
-"""Both systems assume bounded delays, and the only faults of the generals are their traitors."""
+REFUSED = [("Generals", "late"), ("Generals", "triggered"), ("ThreePhaseCommit", "late"), ("presets", "late")]
+"""Two systems assume bounded delays, the only faults of the generals are their traitors, and presets use TCP."""
 
 DRAWN = SYSTEMS | {"presets": System(lambda seed: with_preset(random.Random(seed), seed=seed), "2s")}
 
