@@ -1,12 +1,14 @@
 """The closure variables and globals that a user's function or class reaches, and the changes to them.
 
-Unlike a ``Snapshot``, this never declines: it leaves out what libraries keep for themselves, and what has no readable
-state, such as an open file.
+Unlike a ``Snapshot``, this never declines: it leaves out what the modules of libraries keep for themselves, and what
+has no readable state, such as an open file.
 """
 
 from __future__ import annotations
 
 import dis
+import io
+import logging
 import pickle
 import random
 import types
@@ -20,11 +22,20 @@ from typing import Any
 import numpy as np
 
 from .._usercode import walker
-from .._usercode.walker import CONTAINERS, WRAPPERS, Reached, Reference
-from ._reachable import MAX_REFERENCES, _followed, _is_numpy_function, _library, _name, _packed, first_difference
+from .._usercode.walker import CONTAINERS, DEFINITIONS, WRAPPERS, Reached, Reference
+from ._reachable import (
+    _CACHE,
+    MAX_REFERENCES,
+    _followed,
+    _is_numpy_function,
+    _library,
+    _name,
+    _packed,
+    first_difference,
+)
 
-_NATIVE_DATA = (random.Random, np.random.Generator, np.random.RandomState, np.ndarray, bytearray)
-"""The classes of libraries whose state is the user's. Their pickles show it."""
+_OUTPUTS = (io.IOBase, logging.Logger, logging.Handler, _CACHE)
+"""The classes of libraries whose changes do not affect later results."""
 
 
 class Variables:
@@ -39,7 +50,8 @@ class Variables:
         """Return the name of a variable that has changed since then, or ""."""
         for reached, state in self._states:
             if difference := first_difference(state, _state(reached)):
-                return _name(reached, difference[1])
+                is_unnamed = reached.via == "default" and not reached.name
+                return "a default argument" if is_unnamed else _name(reached, difference[1])
         return ""
 
 
@@ -47,14 +59,26 @@ def _state(reached: Reached) -> list[Reference]:
     value = reached.value
     if value is random._inst or value is np.random.mtrand._rand:  # they are seeded
         return []
-    if issubclass(type(value), _NATIVE_DATA) or type(value).__name__.endswith("iterator"):
+    if _is_data_of_a_library(value):
         with suppress(Exception):
             return [("native", "", pickle.dumps(value))]
+        members = walker.attributes_of(value).items()  # a queue has a lock, which has no pickle
+        return [("attribute", "", member) for name, member in members if name[0] != "_" and type(member) in CONTAINERS]
     found = _packed(value, is_limited=False) or list(_followed_in_users_code(reached))
     if type(value) is not FunctionType:
         return found
     logs = _only_appended_to(value.__code__)
     return [reference for reference in found if reference[1] not in logs or type(reference[2]) is not list]
+
+
+def _is_data_of_a_library(value: Any) -> bool:
+    """Return whether an object of a library's class, such as an array or a ring, may hold the user's state."""
+    if issubclass(type(value), (*CONTAINERS, *DEFINITIONS, *WRAPPERS, *_OUTPUTS, types.SimpleNamespace)):
+        return False
+    library = _library(value)
+    if library.startswith("distlab"):  # clusters and their results change as they run
+        return library.startswith("distlab.hashing")
+    return bool(library) and not callable(value)
 
 
 @lru_cache(maxsize=4096)

@@ -1,8 +1,10 @@
 """Tests policies that are written in Python."""
 
+import io
 import itertools
 import logging
 import pickle
+import queue
 import random
 import re
 import statistics
@@ -14,6 +16,7 @@ from functools import cache, partial
 from types import SimpleNamespace
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import distlab as dl
@@ -221,7 +224,21 @@ def with_outside_state():
         numbers[0] = max(numbers[0], request.time > 1.5)
         return f"s{numbers[0]:.0f}"
 
+    ring, waiting = dl.hashing.HashRing(["s0", "s1", "s2"]), queue.Queue()
+
+    def late_in_a_ring(request, servers):
+        if request.time > 1.5 and "s0" in ring.nodes:
+            ring.remove("s0")
+        return ring.lookup(str(request.key))
+
+    def late_in_a_queue(request, servers):
+        if request.time > 1.5:
+            waiting.put(request.time)
+        return "s0" if waiting.empty() else "s1"
+
     return {
+        "ring": late_in_a_ring,
+        "waiting": late_in_a_queue,
         "flag": late,
         "table": late_in_a_table,
         "numbers": late_in_an_array,
@@ -264,9 +281,11 @@ def test_the_user_may_set_and_reset_the_variables_of_a_policy_between_runs():
 
 
 def test_a_policy_may_refer_to_its_pool_and_use_libraries():
-    pools, log = [], logging.getLogger("policy")
+    pools, log, output = [], logging.getLogger("policy"), io.StringIO()
+    ring, weights = dl.hashing.HashRing(["s0", "s1", "s2"]), pd.Series({"s0": 1, "s1": 2, "s2": 3})
 
     def reading(request, servers):
+        print(weights[ring.lookup(str(request.key))], weights.idxmax(), file=output)
         log.debug("%s", re.sub("[0-9]", "", str(request.key)))
         return min(servers, key=lambda name: (statistics.mean([servers[name].outstanding, len(pools)]), name))
 
