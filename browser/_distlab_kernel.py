@@ -8,9 +8,13 @@ from pyodide.ffi import create_proxy
 from pyodide_kernel import ipython_shell
 from pyodide_kernel.kernel import PyodideKernel
 
+_request_proxies: list[Any] = []
+"""Pyodide caches a proxy by its address, so one in the place of a freed one would send output to an earlier cell."""
+
 
 def _set_request(kernel: PyodideKernel, request: dict[str, Any]) -> None:
     kernel._request, kernel._request_proxy = request, create_proxy(request)
+    _request_proxies.append(kernel._request_proxy)
 
 
 # JavaScript reads the current request for each write. Each read of a dict would make a proxy of a kilobyte, which is

@@ -174,6 +174,14 @@ def test_output_arrives_in_order_and_while_the_cell_runs(tab, host):
     assert re.search(r"x\nYour name\?\n\s*Ada\n'Ada'$", text_of(tab.cells()[-1]["outputs"]))
 
 
+def test_each_of_many_cells_gets_its_own_output(tab, host):
+    tab.open(host, "README.ipynb")
+    add = f"(source) => {{ {NOTEBOOK}.model.sharedModel.addCell({{ cell_type: 'code', source }}); }}"
+    for number in range(100):
+        tab.page.evaluate(add, f"print({number})")
+    assert [text_of(cell["outputs"]) for cell in tab.run_all()[-100:]] == [f"{number}\n" for number in range(100)]
+
+
 def test_recursion_raises_and_a_dead_python_says_so(tab, host):
     setter = "class Server(dl.Node):\n    term = property(None, lambda self, value: setattr(self, 'term', value))\n"
     code = f"import distlab as dl\n{setter}    def on_start(self, cx): self.term = 0\ndl.Cluster.of([Server()]).run()"
