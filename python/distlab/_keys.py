@@ -39,8 +39,7 @@ _FOLDERS = {
     ("_compat", ""): "_saved _setting",
     ("_parallel", "experiments"): "_executors _payload _progress _workers",
     ("_support", ""): (
-        "_deferred _expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _steady_state "
-        "_tables"
+        "_expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _steady_state _tables"
     ),
     ("cluster.faults", "cluster"): (
         "_durations _verbs delta_debugging event_schedule fault_effects lying plan scenarios tolerance variations "

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from .. import _core
-from .._support import _deferred
 from .._support import _history_notation as notation
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import QUIET, quietly
@@ -260,8 +259,9 @@ def _as_transactions(history: History) -> History:
 
 
 def _isolation_levels() -> Sequence[str]:
-    models: Sequence[str] = _deferred.verdict.MODELS
-    return models[models.index("strict-serializable") :]
+    from .verdict import MODELS
+
+    return MODELS[MODELS.index("strict-serializable") :]
 
 
 class Checker(NamedTuple):

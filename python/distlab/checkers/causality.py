@@ -12,7 +12,6 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core, units
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import within_free_memory
 from ..clocks import Relation, Vector
 from ..errors import NoVerdict, ParameterError, ParameterTypeError, PropertyViolation, UnknownNode
@@ -246,8 +245,10 @@ class Causality(Savable):
         >>> dl.causality(dl.Raft(3, seed=1, trace="full").run_for("0.3s").trace).plot().has_data()
         True
         """
+        from .. import plot
+
         order: dict[str, Any] = {"axis": "order"}
-        return _deferred.plot.spacetime(self.trace, ax=ax, **(order | options))
+        return plot.spacetime(self.trace, ax=ax, **(order | options))
 
     def __repr__(self) -> str:
         events = int((self.position > 0).sum())

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, TypeAlias, overload
 from .. import units
 from .._compat._saved import Savable
 from .._core import lamport_advance
-from .._support import _deferred
 from .._support._scanner import Scanner, plain
 from .._support._tables import Block, Explained
 from ..clocks import Relation, Vector
@@ -246,8 +245,10 @@ class Diagram(Explained, Savable):
 
         With ``answers=False``, the figure can be a question: it shows no timestamps, and no verdict on the cut.
         """
+        from ..plot.diagrams._questions import diagram
+
         checked = None if cut is None else self.cut(cut)
-        return _deferred.question_plots.diagram(self, ax, checked, units.flag(answers, "answers"))
+        return diagram(self, ax, checked, units.flag(answers, "answers"))
 
     def _related(self, event: str, relation: Relation) -> list[str]:
         stamp = self.vector_clock(event)

@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from .. import _core, units
 from .._compat._saved import Savable, savable
-from .._support import _deferred
 from .._support import _history_notation as notation
 from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
@@ -928,7 +927,9 @@ class History(Savable, WarningScope):
         process. ``strong-session-serializable`` does, and ``strict-serializable`` also requires real-time order.
         ``set-full`` and ``bank`` are the checkers of Jepsen's tests of those names.
         """
-        return _deferred.verdict.check(self, model, spec, **options)
+        from .verdict import check
+
+        return check(self, model, spec, **options)
 
     def staleness(self) -> list[StaleRead]:
         """Return the stale reads of a multi-value store such as Dynamo, with the missed writes and their age.
@@ -949,21 +950,29 @@ class History(Savable, WarningScope):
         >>> [(stale.read.process, stale.missed[0].argument, stale.since) for stale in h.staleness()]
         [('b', 1, 2.0)]
         """
-        return _deferred.staleness.stale_reads(self)
+        from .staleness import stale_reads
+
+        return stale_reads(self)
 
     def classify(self, spec: Any = None, **options: Any) -> Classification:
         """Check the history against all consistency models: see :func:`distlab.classify`."""
-        return _deferred.verdict.classify(self, spec, **options)
+        from .verdict import classify
+
+        return classify(self, spec, **options)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot latencies over time: :func:`distlab.plot.latency_series`. Without times, it draws :meth:`intervals`."""
         if self._untimed is not None or self._schedule:
             return self.intervals(ax, **options)
-        return _deferred.plot.latency_series(self, ax, **options)
+        from .. import plot
+
+        return plot.latency_series(self, ax, **options)
 
     def intervals(self, ax: Any = None, **options: Any) -> Any:
         """Plot the operations as bars, one row for each process: :func:`distlab.plot.history_intervals`."""
-        return _deferred.plot.history_intervals(self, ax, **options)
+        from .. import plot
+
+        return plot.history_intervals(self, ax, **options)
 
     def __repr__(self) -> str:
         counted = ", ".join(f"{count} {name}" for name, count in self.counts().items())

@@ -17,7 +17,6 @@ from .. import units
 from .._compat._saved import Savable
 from .._compat.migrations import set_plain_state
 from .._core import Payloads, nanoseconds
-from .._support import _deferred
 from .._support import _latency_caveats as doubts
 from .._support._caveats import Caveat, RunResult, note, reported
 from .._support._expect import LIST, NONE, PATH, expect
@@ -434,7 +433,9 @@ class Latency(RunResult, NDArrayOperatorsMixin, Sequence[float]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the cumulative distribution (CDF) of the latencies: :func:`distlab.plot.latency_cdf`."""
-        return _deferred.plot.latency_cdf(self, ax, **options)
+        from .. import plot
+
+        return plot.latency_cdf(self, ax, **options)
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> NDArray[Any]:
         # numpy.array does not accept copy=None before numpy 2.
@@ -820,22 +821,28 @@ class Trace(Savable):
 
     def to_shiviz(self, path: str | Path | None = None) -> str | None:
         """Write a log for ShiViz, with vector clocks. Without a path the text is returned."""
+        from .exports import shiviz
+
         expect(PATH, NONE, path=path)
-        return _deferred.exports.shiviz(self, path)
+        return shiviz(self, path)
 
     def to_perfetto(self, path: str | Path | None = None) -> str | None:
         """Write a trace for Perfetto. Without a path the text is returned."""
+        from .exports import perfetto
+
         expect(PATH, NONE, path=path)
-        return _deferred.exports.perfetto(self, path)
+        return perfetto(self, path)
 
     def plot(self, window: tuple[units.Duration, units.Duration] | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the space-time diagram of a time window (default: the whole trace): :func:`distlab.plot.spacetime`."""
+        from .. import plot
+
         expect(LIST, NONE, window=window)
         bounds = None
         if window is not None:
             begin, end = (units.seconds(nanoseconds(it, "window")) for it in window)
             bounds = (begin, end)
-        return _deferred.plot.spacetime(self, bounds, ax, **options)
+        return plot.spacetime(self, bounds, ax, **options)
 
     def __repr__(self) -> str:
         dropped = f", {self.dropped} older ones dropped" if self.dropped else ""

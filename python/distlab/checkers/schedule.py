@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 from .. import units
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._tables import Block, Explained
 from ..errors import ParameterError, ParameterTypeError
 from ._schedule_rules import MAX_VIEW_TRANSACTIONS, Findings
@@ -279,8 +278,10 @@ class TransactionSchedule(Explained, Savable):
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the precedence graph, with the items of the conflicts on its edges, and a cycle in red."""
+        from ..plot.diagrams._questions import precedence_graph
+
         items = {edge: ", ".join(sorted({first.item for first, _ in pairs})) for edge, pairs in self._graph.items()}
-        return _deferred.question_plots.precedence_graph(self._kept_names, items, self.cycle or [], ax)
+        return precedence_graph(self._kept_names, items, self.cycle or [], ax)
 
     def _blocks(self) -> Iterator[Block]:
         actions = self._unlocked.actions

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from .._compat._saved import Savable, write_whole
-from .._support import _deferred
 from .._support._expect import PATH, expect
 from ..errors.base import with_none
 from ..units import number_text
@@ -246,9 +245,13 @@ class Story(Savable):
 
     def to_html(self, path: str | os.PathLike[str]) -> Path:
         """Write a self-contained page with a diagram of the steps in Lamport order, and return its path."""
+        from .. import widgets
+
         expect(PATH, path=path)
-        write_whole(Path(path), _deferred.widgets.story_page(self).encode())
+        write_whole(Path(path), widgets.story_page(self).encode())
         return Path(path)
 
     def _repr_html_(self) -> str:
-        return _deferred.widgets.story_html(self)
+        from .. import widgets
+
+        return widgets.story_html(self)

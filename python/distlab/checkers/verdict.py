@@ -14,7 +14,6 @@ from typing import Any, NamedTuple
 
 from .. import _core, units
 from .._compat._saved import Savable, savable
-from .._support import _deferred
 from .._support._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._support._room import within_free_memory
 from ..errors import (
@@ -263,7 +262,9 @@ class Verdict(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the witness or the counterexample: :func:`distlab.plot.verdict`."""
-        return _deferred.plot.verdict(self, ax, **options)
+        from .. import plot
+
+        return plot.verdict(self, ax, **options)
 
     @property
     def _outcome(self) -> str:
@@ -304,7 +305,9 @@ class Verdict(Savable):
         has_note = self.assumption and self.ok is not None
         note = f"<p>Assumption: {html.escape(str(self.assumption))}.</p>" if has_note else ""
         if self.ok is False:
-            return note + _deferred.widgets.verdict_html(self)
+            from .. import widgets
+
+            return note + widgets.verdict_html(self)
         rows = [
             ["algorithm", self.algorithm],
             ["states", self.states],
@@ -861,7 +864,9 @@ class Classification(Savable, Mapping[str, Verdict]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which models hold and which fail: :func:`distlab.plot.ladder`."""
-        return _deferred.plot.ladder(self, ax, **options)
+        from .. import plot
+
+        return plot.ladder(self, ax, **options)
 
     def __repr__(self) -> str:
         if len(self.unknown) == len(self):

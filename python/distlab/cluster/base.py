@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 from .. import units
 from .._compat._saved import refuse_later
 from .._core import World, nanoseconds
-from .._support import _deferred
 from .._support._room import fits
 from .._usercode.current_run import Run
 from .._usercode.subclasses import check_subclass
@@ -926,14 +925,18 @@ def _opened_with_systems(source: bytes | str | os.PathLike[str], nodes: Sequence
     classes = units.listed(nodes, "nodes", "a list of classes")
     with suppress(SerializationError):
         return opened(source, classes)
-    _deferred.systems.import_all()
+    from ..systems import import_all
+
+    import_all()
     return opened(source, classes)
 
 
 def _class_of_protocol(protocol: str) -> type[Cluster]:
     """Return the cluster class of a protocol."""
     if protocol and protocol not in _classes:
-        _deferred.systems.import_all()
+        from ..systems import import_all
+
+        import_all()
     if protocol and protocol not in _classes:
         raise SaveFileError(f"this is a saved cluster of {protocol}, a system that this version does not know")
     return _classes[protocol] if protocol else Cluster

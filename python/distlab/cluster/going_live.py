@@ -6,7 +6,6 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Self, cast
 
-from .._support import _deferred
 from ..errors import LiveError
 from .interface import ClusterInterface
 
@@ -73,7 +72,9 @@ class GoingLive(ClusterInterface):
         ...     raft.run_until(raft.client("ann").put("x", 1))
         True
         """
-        return cast("Self", _deferred.live_cluster.start(cast("Cluster", self), folder, hosts))
+        from ..live.cluster import start
+
+        return cast("Self", start(cast("Cluster", self), folder, hosts))
 
     def process(self, node: str) -> dict[str, Any]:
         """Return the ``pid``, the ``address`` as (host, port) and the ``folder`` of a node of a live cluster.

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 import numpy as np
 
 from .. import units
-from .._support import _deferred
 from .._support._caveats import Caveat, scope_of
 from ..checkers._history_sources import accessed_keys
 from ..checkers._trace_gaps import CLEARED, LEVELS, SUMMARY_KINDS, Gap
@@ -168,7 +167,9 @@ class Observed(ClusterInterface):
         >>> [label.get_text() for label in ax.get_yticklabels()]
         ['n0', 'n1', 'n2']
         """
-        return _deferred.plot.timeline(self, ax, **{"seed": self.seed, **options})
+        from .. import plot
+
+        return plot.timeline(self, ax, **{"seed": self.seed, **options})
 
     def plot_ring(self, at: Duration | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the nodes in a ring, with their roles and the messages in flight: :func:`distlab.plot.cluster_ring`.
@@ -190,8 +191,10 @@ class Observed(ClusterInterface):
         >>> raft.now
         0.0
         """
+        from .. import plot
+
         cluster = cast("Cluster", self)
-        return _deferred.plot.cluster_ring(cluster if at is None else cluster.fork().run(at), ax, **options)
+        return plot.cluster_ring(cluster if at is None else cluster.fork().run(at), ax, **options)
 
     def node(self, name: str) -> Any:
         """Return the object of a node written in Python, or None while it is down. Do not change it."""

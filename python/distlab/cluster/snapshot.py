@@ -9,7 +9,6 @@ import numpy as np
 
 from .._core import World
 from .._keys import PickledByKey
-from .._support import _deferred
 from .._support._room import fits
 from ..checkers.causality import Causality
 from ..errors import NoVerdict, ParameterError, ParameterTypeError, PropertyViolation
@@ -320,6 +319,8 @@ class Snapshot(PickledByKey):
         >>> raft.snapshot("n0", algorithm="lai_yang").wait().plot().has_data()
         True
         """
+        from .. import plot
+
         order = Causality._unchecked(self.cluster.trace)
         cut = self.cut(order)
         if canonical(options.get("axis", "time"), ("time",)) == "time":
@@ -328,7 +329,7 @@ class Snapshot(PickledByKey):
             times = order.trace.columns["time"][is_beside_cut]
             margin = 0.25 * float(np.ptp(times)) or 1e-3
             options.setdefault("window", (max(float(times.min()) - margin, 0), float(times.max()) + margin))
-        return _deferred.plot.spacetime(order.trace, ax=ax, cut=cut, **options)
+        return plot.spacetime(order.trace, ax=ax, cut=cut, **options)
 
     def __repr__(self) -> str:
         algorithm = self.algorithm.replace("_", "-")

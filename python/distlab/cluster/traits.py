@@ -87,8 +87,6 @@ class Traits:
     """The names of the lists that are restored when a live folder is opened again."""
 
     # Plots and the player
-    picture: str = ""
-    """The ``module.function`` in ``distlab.plot.systems`` that ``system_plots.draw`` calls for its ``plot()``."""
     words: Words = field(default_factory=Words)
     """The names of its messages, timers and states in diagrams, interactive views and stories."""
     roles_taken: tuple[str, ...] = ()

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from .._compat._saved import Savable, savable
-from .._support import _deferred
 from ..errors import BudgetExceeded, ConcurrencyError, NoVerdict, ParameterError
 from ..errors.no_verdict import ok_if_vacuous
 from ..units import count
@@ -99,7 +98,9 @@ class Interleaving(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which goroutine takes each step: :func:`distlab.plot.interleaving`."""
-        return _deferred.plot.interleaving(self, ax, **options)
+        from .. import plot
+
+        return plot.interleaving(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.steps)
@@ -330,12 +331,14 @@ class Samples(_Findings):
         >>> [it.get_text() for it in dl.Goroutines(source).sample(5).plot().get_yticklabels()]
         ["'hi', exit"]
         """
+        from .. import plot
+
         ranked = sorted(self.counts.items(), key=lambda it: -it[1])
         counts = {f"{printed!r}, {ended}": count for (printed, ended), count in ranked}
         if self.unfinished:
             counts["abandoned after max_steps"] = self.unfinished
         defaults: dict[str, Any] = {"xlabel": "interleavings"}
-        return _deferred.plot.bars(counts, ax, **(defaults | options))
+        return plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         return f"<Samples: {_summary(self)}; {self.orders:,} interleavings>"

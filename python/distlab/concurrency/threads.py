@@ -7,7 +7,6 @@ from typing import Any, Literal, NamedTuple
 
 from .._compat._saved import Savable, savable
 from .._core import nanoseconds, schedule_tasks
-from .._support import _deferred
 from .._support._expect import INTEGER, LIST, MAPPING, NONE, TEXT, expect
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
@@ -193,7 +192,9 @@ class Threads(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the schedule as a Gantt chart: :func:`distlab.plot.tasks`."""
-        return _deferred.plot.tasks(self, ax, **options)
+        from .. import plot
+
+        return plot.tasks(self, ax, **options)
 
     def __repr__(self) -> str:
         cores = f"{self.cores} core{'s' if self.cores > 1 else ''}"

@@ -10,7 +10,6 @@ from numpy.typing import NDArray
 
 from .._compat._saved import Savable
 from .._core import GoRun
-from .._support import _deferred
 from ..units import SECOND
 
 __all__ = ["Timeline"]
@@ -71,7 +70,9 @@ class Timeline(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the timeline: :func:`distlab.plot.goroutines`."""
-        return _deferred.plot.goroutines(self, ax, **options)
+        from .. import plot
+
+        return plot.goroutines(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Timeline of {len(self):,} turns of {len(np.unique(self.goroutine)):,} goroutines>"

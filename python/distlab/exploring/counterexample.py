@@ -20,7 +20,6 @@ from .._compat._saved import sealed, unsealed, write_whole
 from .._compat.migrations.formats import counterexample_from_json, upgraded_counterexample
 from .._core import load_data, save_data
 from .._keys import PickledByKey
-from .._support import _deferred
 from .._support._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from ..checkers.records import Trace, table
 from ..errors import ParameterError, ParameterTypeError
@@ -201,7 +200,9 @@ class Counterexample(PickledByKey):
             text = table(["", "step"], steps, self._headline()) + (table(["", "final state"], final) if final else "")
             if self._recording is None:  # a diagram would need a replay, which runs the handlers
                 return text
-            return _deferred.failure_plots.image_html(_deferred.failure_plots.counterexample_excerpt(self)) + text
+            from ..plot._failure_sequence import counterexample_excerpt, image_html
+
+            return image_html(counterexample_excerpt(self)) + text
         first: list[list[Any]] = [[0, "", _shown(self.states[0])]]
         rows = [
             [i, _shown(action), _shown(self.states[i]) if i < len(self.states) else f"back to {self.lasso}"]
@@ -297,10 +298,12 @@ class Counterexample(PickledByKey):
         An exploration has no time, so the axis counts steps. See :func:`distlab.plot.spacetime` and
         :func:`distlab.plot.behavior`.
         """
+        from .. import plot
+
         if not self._is_cluster:
-            return _deferred.plot.behavior(self, ax, **options)
+            return plot.behavior(self, ax, **options)
         usual = {"seed": self.system.seed, "window": (0.0, len(self.actions) + 0.9)}
-        drawn = _deferred.plot.spacetime(self._trace_by_steps(), ax=ax, **{**usual, **options})
+        drawn = plot.spacetime(self._trace_by_steps(), ax=ax, **{**usual, **options})
         drawn.set_xlabel("step")
         return drawn
 
@@ -390,7 +393,9 @@ def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[
     cluster, recording = saved.pop("cluster"), saved.pop("recording", None)
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
-    system = spec if cluster is None else _deferred.cluster.load(cluster, nodes)
+    from ..cluster import load
+
+    system = spec if cluster is None else load(cluster, nodes)
     found = Counterexample(system, saved.pop("property"), **saved)
     found._recording = recording
     return found

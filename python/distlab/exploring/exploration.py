@@ -14,7 +14,6 @@ from numpy.typing import NDArray
 
 from .. import _core, units
 from .._compat._saved import Savable, savable
-from .._support import _deferred
 from .._support._expect import CALLABLE, LIST, expect
 from .._support._extras import optional, tqdm_class
 from .._support._platform import search_memory
@@ -188,7 +187,9 @@ class StateGraph(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the graph, by distance from the initial states: :func:`distlab.plot.state_graph`."""
-        return _deferred.plot.state_graph(self, ax, **options)
+        from .. import plot
+
+        return plot.state_graph(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.states)
@@ -318,7 +319,9 @@ class Exploration(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the number of new states by depth: :func:`distlab.plot.exploration`."""
-        return _deferred.plot.exploration(self, ax, **options)
+        from .. import plot
+
+        return plot.exploration(self, ax, **options)
 
     def __repr__(self) -> str:
         summary = {True: "all properties hold", False: "fails", None: "no verdict, no violation found"}[self.ok]

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from .. import units
 from .._compat._saved import Savable
 from .._core import chord_fingers, chord_route, ring_assignment
-from .._support import _deferred
 from .._support._accepted_forms import NAMED_NUMBERS, showing_form
 from .._support._scanner import ARROW, Scanner, plain
 from .._support._tables import Block, Explained
@@ -141,7 +140,9 @@ class RingAssignment(Explained, Savable):
         >>> len(dl.hashing.HashRing.assign("A=90, B=180", "100", size=360).plot().patches)
         2
         """
-        return _deferred.hashing_plots.ring_assignment(self, self._known_size(), ax)
+        from ..plot.systems import _hashing
+
+        return _hashing.ring_assignment(self, self._known_size(), ax)
 
     def _known_size(self) -> int:
         if self._size is None:

@@ -15,7 +15,6 @@ import numpy as np
 import numpy.typing as npt
 
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import fits
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
@@ -83,7 +82,9 @@ class Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot balance, keys moved, lookup time and memory: see :func:`distlab.plot.comparison`."""
-        return _deferred.plot.comparison(self, ax, **options)
+        from .. import plot
+
+        return plot.comparison(self, ax, **options)
 
     def row(self, scheme: str) -> dict[str, float]:
         """Return the row of one placement scheme."""

@@ -12,7 +12,6 @@ import numpy.typing as npt
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import fits
 from ..errors import ParameterError, ParameterTypeError, TreeMismatch, UnknownNode
 from ..errors._overrides import bypasses
@@ -105,9 +104,11 @@ class ForestDiff(Savable):
         >>> sorted(int(bar.get_width()) for bar in here.diff(there).plot().patches)
         [0, 0, 0, 1]
         """
+        from .. import plot
+
         counts = {f"range up to {span.last:#x}": len(diff.keys) for span, diff in self.ranges.items()}
         defaults: dict[str, Any] = {"xlabel": "differing keys"}
-        return _deferred.plot.bars(counts or {"no common range": 0}, ax, **(defaults | options))
+        return plot.bars(counts or {"no common range": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         differing = sum(1 for diff in self.ranges.values() if diff)

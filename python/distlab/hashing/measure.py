@@ -10,7 +10,6 @@ import numpy as np
 import numpy.typing as npt
 
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import fits
 from ..errors import UnknownNode
 
@@ -105,7 +104,9 @@ class Load(Savable):
         >>> dl.hashing.HashRing(10, vnodes=8).load(range(1000)).plot().get_ylabel()
         'keys'
         """
-        return _deferred.plot.key_load(self, ax, **options)
+        from .. import plot
+
+        return plot.key_load(self, ax, **options)
 
     def __repr__(self) -> str:
         total = int(self.counts.sum())
@@ -180,7 +181,9 @@ class Movement(Savable):
         >>> dl.hashing.Jump(3).moved(dl.hashing.Jump(4), range(1000)).plot().get_xlabel()
         'server'
         """
-        return _deferred.plot.key_movement(self, ax, **options)
+        from .. import plot
+
+        return plot.key_movement(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Movement of {self.moved} of {self.keys} keys ({self.fraction:.2%}), {self.unnecessary} unnecessary>"

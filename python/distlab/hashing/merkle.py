@@ -14,7 +14,6 @@ import numpy.typing as npt
 from .. import _core
 from .._compat._saved import Savable, savable
 from .._keys import PickledByKey
-from .._support import _deferred
 from .._support._process import cores
 from .._support._room import fits
 from .._support._rules import Rules, needs, not_with, refused
@@ -137,7 +136,9 @@ class TreeDiff(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the nodes that were compared: see :func:`distlab.plot.merkle_descent`."""
-        return _deferred.plot.merkle_descent(self, ax, **options)
+        from .. import plot
+
+        return plot.merkle_descent(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.missing_here) + len(self.missing_there) + len(self.different)

@@ -11,7 +11,6 @@ import numpy.typing as npt
 
 from .. import _core, units
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import fits
 from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table
@@ -131,7 +130,9 @@ class MovementPlan(Savable):
         >>> plan.plot().get_xlabel()
         'time (s)'
         """
-        return _deferred.plot.transfers(self, ax, **options)
+        from .. import plot
+
+        return plot.transfers(self, ax, **options)
 
     def __repr__(self) -> str:
         lost = f", {self.lost_bytes} bytes lost" if self.lost_bytes else ""

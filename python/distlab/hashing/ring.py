@@ -11,7 +11,6 @@ import numpy.typing as npt
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._room import fits
 from .._support._rules import Rules, not_with, refused
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
@@ -498,7 +497,9 @@ class HashRing(Placement):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which server owns which part of the ring: see :func:`distlab.plot.ring`."""
-        return _deferred.plot.ring(self, ax, **options)
+        from .. import plot
+
+        return plot.ring(self, ax, **options)
 
     _servers = staticmethod(servers_of)
 

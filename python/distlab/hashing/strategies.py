@@ -12,7 +12,6 @@ import numpy.typing as npt
 
 from .. import _core, units
 from .._compat._saved import Savable, savable
-from .._support import _deferred
 from .._support._room import collected, fits
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
@@ -248,7 +247,9 @@ class DynamoFigure(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the figure: see :func:`distlab.plot.dynamo_efficiency`."""
-        return _deferred.plot.dynamo_efficiency(self, ax, **options)
+        from .. import plot
+
+        return plot.dynamo_efficiency(self, ax, **options)
 
     def __repr__(self) -> str:
         known = np.isfinite(self.published)

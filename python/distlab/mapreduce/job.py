@@ -13,7 +13,6 @@ import numpy as np
 from .. import units
 from .._compat._saved import Savable
 from .._core import Content, nanoseconds
-from .._support import _deferred
 from .._support._platform import cannot_run
 from .._support._rules import Rules, needs, not_with
 from .._support._text_files import checked_encoding
@@ -85,11 +84,13 @@ class LocalRun(Savable):
         >>> dl.Job("word_count", reduces=2).local({"a": "x y x"}).plot().get_xlabel()
         'intermediate pairs'
         """
+        from .. import plot
+
         sizes = {
             f"reduce task {at}": sum(map(len, parts)) for at, parts in enumerate(zip(*self.intermediate, strict=True))
         }
         defaults: dict[str, Any] = {"xlabel": "intermediate pairs"}
-        return _deferred.plot.bars(sizes or {"no reduce task": 0}, ax, **(defaults | options))
+        return plot.bars(sizes or {"no reduce task": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         pairs = sum(map(len, self.output))
@@ -426,7 +427,9 @@ class Job(Savable):
         tasks = [(split, self._seeds(f"map {at}", seed)) for at, split in enumerate(splits)]
         if executor is None or cannot_run(executor):
             return [_run_map_task(self.program, *task) for task in tasks]
-        return _deferred.calls.results_of(partial(_run_map_task, self.program), tasks, executor)
+        from .._parallel._calls import results_of
+
+        return results_of(partial(_run_map_task, self.program), tasks, executor)
 
     def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int) -> Reduced:
         """Run a reduce task."""

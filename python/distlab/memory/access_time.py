@@ -12,7 +12,7 @@ from numpy.typing import ArrayLike, NDArray
 from .._compat._saved import savable
 from .._core import emat_highest, emat_page_hit_rate, emat_parts, emat_solve, emat_times
 from .._keys import PickledByKey
-from .._support import _deferred, _quantities
+from .._support import _quantities
 from .._support._room import fits
 from .._support._rules import Rule, Rules, harmless
 from .._support._tables import explanation
@@ -91,7 +91,9 @@ class EmatParts(NamedTuple):
         >>> [float(bar.get_width()) for bar in dl.memory.emat.parts(h=0.75, t=5, m=100, n=3).plot().patches]
         [100.0, 5.0, 75.0]
         """
-        return _deferred.plot.emat_breakdown(self, ax, **options)
+        from .. import plot
+
+        return plot.emat_breakdown(self, ax, **options)
 
 
 def _needs_hits(lookup: str, rate: str) -> Rule:
@@ -435,7 +437,9 @@ class Emat(PickledByKey):
         >>> dl.memory.emat.plot(against="n", h=0.9, t=5, m=100, parts=True).get_xlabel()
         'page table levels n'
         """
-        return _deferred.plot.emat_curve(ax, **options)
+        from .. import plot
+
+        return plot.emat_curve(ax, **options)
 
     def __repr__(self) -> str:
         return "distlab.memory.emat"

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias, get_args
 
 from .._core import Contiguous, Paged
 from .._keys import PickledByKey
-from .._support import _deferred
 from .._support._room import fits
 from ..errors import ParameterError
 from ..errors._overrides import bypasses
@@ -187,7 +186,9 @@ class ContiguousMemory(_Memory):
         >>> dl.memory.ContiguousMemory(8).plot().get_xlim() == (0, 8)
         True
         """
-        return _deferred.plot.memory_layout(self, ax, **options)
+        from .. import plot
+
+        return plot.memory_layout(self, ax, **options)
 
     def __repr__(self) -> str:
         shown = f"[{', '.join(it or '0' for it in self.layout())}] " if self.size <= 16 else ""
@@ -311,7 +312,9 @@ class PagedMemory(_Memory):
         >>> dl.memory.PagedMemory(8, page_size=2).plot().get_xlim() == (0, 8)
         True
         """
-        return _deferred.plot.memory_layout(self, ax, **options)
+        from .. import plot
+
+        return plot.memory_layout(self, ax, **options)
 
     def __repr__(self) -> str:
         frames = self.size // self.page_size

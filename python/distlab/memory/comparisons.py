@@ -13,7 +13,6 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._caveats import reported
 from .._support._room import range_fits
 from .._support._rules import Rule, Rules
@@ -96,7 +95,9 @@ class _Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot one result against the varied parameters: see :func:`distlab.plot.mmu_comparison`."""
-        return _deferred.plot.mmu_comparison(self, ax, **options)
+        from .. import plot
+
+        return plot.mmu_comparison(self, ax, **options)
 
 
 @dataclass(frozen=True, eq=False, repr=False)

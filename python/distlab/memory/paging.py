@@ -19,7 +19,6 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._printable import printable
 from .._support._rules import Rules, harmless
 from .._support._tables import explanation, table
@@ -242,7 +241,9 @@ class Simulation(_Equal):
         >>> dl.memory.paging.simulate([1, 2, 1, 3, 2], frames=2).plot().get_ylabel()
         'page faults so far'
         """
-        return _deferred.plot.page_faults(self, ax, **options)
+        from .. import plot
+
+        return plot.page_faults(self, ax, **options)
 
     def __repr__(self) -> str:
         counts = f"{counted(self.faults, 'fault')} in {counted(len(self), 'reference')} ({self.miss_ratio:.2%})"
@@ -307,7 +308,9 @@ class Series(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        return _deferred.plot.miss_ratio_curves({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
 
     def explain(self) -> str:
         """Return the page faults as a table, with a row for each number of frames."""
@@ -558,7 +561,9 @@ class Comparison(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a miss ratio curve for each policy: see :func:`distlab.plot.miss_ratio_curves`."""
-        return _deferred.plot.miss_ratio_curves(self, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves(self, ax, **options)
 
     def explain(self) -> str:
         """Return the page faults as a table, with a row for each number of frames."""
@@ -672,7 +677,9 @@ class Curve(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        return _deferred.plot.miss_ratio_curves(self, ax, **options)
+        from .. import plot
+
+        return plot.miss_ratio_curves(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<LRU's miss ratio curve of {self.references:,} references to {self.pages:,} pages>"

@@ -12,7 +12,6 @@ from numpy.typing import NDArray
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._caveats import reported
 from .._support._steady_state import MIN_CHANGE, confidence_level
 from .._support._tables import table
@@ -155,9 +154,11 @@ class Counters(Savable):
         >>> dl.memory.Mmu().replay([0, 8, 4096]).counters.plot().get_yticklabels()[0].get_text()
         'accesses'
         """
+        from .. import plot
+
         counts = {name: it for name, it in self.as_dict().items() if it and not name.endswith("_ns")}
         defaults: dict[str, Any] = {"xlabel": "events", "logarithmic": True}
-        return _deferred.plot.bars(counts or {"accesses": 0}, ax, **(defaults | options))
+        return plot.bars(counts or {"accesses": 0}, ax, **(defaults | options))
 
 
 @dataclass(frozen=True, eq=False)
@@ -223,12 +224,14 @@ class Replay(Savable):
         >>> [line.get_label() for line in replay.plot(against="h").lines]
         ['formula', 'simulated MMU']
         """
+        from .. import plot
+
         if against is None:
-            return _deferred.plot.emat_breakdown(self, ax, **options)
+            return plot.emat_breakdown(self, ax, **options)
         terms: dict[str, Any] = {**self._terms(), "simulated": self}
         if {*options, str(against)}.intersection(_FAULT_RATES):
             del terms["p"]
-        return _deferred.plot.emat_curve(ax, against=against, **(terms | options))
+        return plot.emat_curve(ax, against=against, **(terms | options))
 
     @property
     def emat_ns(self) -> float:
@@ -449,7 +452,9 @@ class Timetable(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which process ran when: see :func:`distlab.plot.timetable`."""
-        return _deferred.plot.timetable(self, ax, **options)
+        from .. import plot
+
+        return plot.timetable(self, ax, **options)
 
     @property
     def utilisation(self) -> float:

@@ -22,7 +22,6 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
 from .._compat._saved import Savable, replacing
-from .._support import _deferred
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
@@ -270,7 +269,9 @@ class MemoryTrace(Savable):
         >>> dl.memory.MemoryTrace([0, 4096, 8]).plot().get_ylabel()
         'page (2 of 4 KiB)'
         """
-        return _deferred.plot.reference_pattern(self, ax, **options)
+        from .. import plot
+
+        return plot.reference_pattern(self, ax, **options)
 
     def __repr__(self) -> str:
         counts = ", ".join(map(counted, np.bincount(self.kinds, minlength=3).tolist(), arguments.KINDS))
@@ -384,7 +385,9 @@ class RequestTrace(Savable):
         >>> dl.memory.RequestTrace([7, 3, 7]).plot().get_ylabel()
         'requests'
         """
-        return _deferred.plot.popularity(self, ax, **options)
+        from .. import plot
+
+        return plot.popularity(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"RequestTrace({counted(len(self), 'request')}, {int((self.next == -1).sum()):,} without a next request)"

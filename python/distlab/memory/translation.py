@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._tables import table
 from . import _arguments as arguments
 
@@ -290,7 +289,9 @@ class Translation(Savable):
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the page table walk: see :func:`distlab.plot.page_walk`."""
-        return _deferred.plot.page_walk(self, ax)
+        from .. import plot
+
+        return plot.page_walk(self, ax)
 
     @property
     def page_bits(self) -> int:

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from .._support import _deferred
 from .._support._answers import Items, Selection
 from .._support._tables import Block
 from ..checkers.diagram import Diagram
@@ -45,7 +44,9 @@ def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the diagram, and if there is an answer, that answer and all timestamps."""
     diagram = Diagram(data["diagram"])
     if answer is not None and "process" in data:  # Lamport timestamps, without the vectors
-        ax = _deferred.question_plots.diagram(diagram, ax, None, answers=True, vectors=False)
+        from ..plot.diagrams import _questions
+
+        ax = _questions.diagram(diagram, ax, None, answers=True, vectors=False)
     else:
         ax = diagram.plot(ax, answers=answer is not None)
     if answer is not None:

@@ -13,7 +13,6 @@ from itertools import pairwise, permutations
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._support import _deferred
 from .._support._answers import Selection
 from ..checkers.history import History
 from ._problem import Problem
@@ -163,10 +162,12 @@ def read_values(model: str, rng: Random, *, is_named: bool = False) -> Problem |
 
 def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the operations as bars, with the possible values of the read if there is an answer."""
+    from .. import plot
+
     asked = "?" if answer is None else "/".join(map(str, answer))
     operations = [
         {"process": process, "kind": kind, "key": "x", "invoked": start, "completed": end}
         | {"value": asked if value == "?" else value}
         for process, kind, value, start, end in data["operations"]
     ]
-    return _deferred.plot.history_intervals(History.from_ops(operations), ax)
+    return plot.history_intervals(History.from_ops(operations), ax)

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from .._support import _deferred
 from .._support._answers import Items, Selection
 from .._support._tables import Block
 from ..cluster.nodes.portrait import LogSummary
@@ -152,6 +151,8 @@ def repair(rng: Random) -> Problem | None:
 
 def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the logs. If there is an answer, mark the voters, or add the entries that the follower keeps."""
+    from .. import plot
+
     logs = data["logs"]
     if answer is not None and "candidate" in data:
         logs = {f"{name} (for {data['candidate']})" if name in answer else name: log for name, log in logs.items()}
@@ -159,4 +160,4 @@ def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
         _, common, _ = answer
         logs = logs | {"follower keeps": logs["follower"][:common]}
     uncommitted = {name: LogSummary([(term, "") for term in log], unit="term") for name, log in logs.items()}
-    return _deferred.plot.logs(uncommitted, ax)
+    return plot.logs(uncommitted, ax)

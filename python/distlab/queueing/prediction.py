@@ -13,7 +13,6 @@ from numpy.typing import ArrayLike
 from .. import units
 from .._compat._saved import Savable
 from .._core import nanoseconds
-from .._support import _deferred
 from ..errors import ParameterError
 from ..units import Duration
 from ._arrays import each
@@ -184,7 +183,9 @@ class Prediction(Savable):
         >>> dl.queueing.mm1(rate=80, work="10ms").plot().get_ylabel()
         'mean latency'
         """
-        return _deferred.plot.prediction(self, ax, **options)
+        from .. import plot
+
+        return plot.prediction(self, ax, **options)
 
     def __repr__(self) -> str:
         if self._shape:

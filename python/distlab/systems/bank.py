@@ -7,7 +7,6 @@ from typing import Any, Unpack
 
 from .. import units
 from .._core import nanoseconds
-from .._support import _deferred
 from ..cluster import Cluster, Op, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit
@@ -71,7 +70,6 @@ class Bank(Cluster):
         breaking_point=Limit(
             ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
         ),
-        picture="_systems.draw_bank",
         words=WORDS,
         everyday_names="snapshot",
     )
@@ -179,7 +177,9 @@ class Bank(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_bank
+
+        return draw(draw_bank, self, ax, **options)
 
 
 def _check_total(bank: Bank, money: int) -> None:

@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack
 
 from .. import units
-from .._support import _deferred
 from .._support._rules import Rules, needs, refused
 from ..checkers._trace_gaps import Gap
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
@@ -134,7 +133,6 @@ class Broadcast(ReadableCluster):
         machine_parts=("disk",),
         breaking_point=Limit(("lie",)),
         mutant_scenarios=MUTANT_SCENARIOS,
-        picture="_systems.draw_broadcast",
         words=WORDS,
         verbs={**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)},
         check_advice="A broadcast promises deliveries and their order: use the cluster's own check()",
@@ -367,4 +365,6 @@ class Broadcast(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_broadcast
+
+        return draw(draw_broadcast, self, ax, **options)

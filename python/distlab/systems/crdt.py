@@ -8,7 +8,6 @@ from numbers import Integral
 from typing import Any, ClassVar, Literal, Unpack, cast
 
 from .. import units
-from .._support import _deferred
 from .._support._room import fits
 from .._support._rules import Rules, needs, refused
 from ..cluster import Op, Traits
@@ -119,7 +118,6 @@ class Crdt(ReadableCluster):
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
         is_one_object=True,
-        picture="_systems.draw_crdt",
         words=WORDS,
         check_advice="A CRDT promises that its replicas converge: compare the cluster's values() after the updates",
     )
@@ -338,7 +336,9 @@ class Crdt(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_crdt
+
+        return draw(draw_crdt, self, ax, **options)
 
 
 def _argument(kind: str, operation: str, arguments: tuple[Any, ...]) -> Any:

@@ -8,7 +8,6 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from .._support import _deferred
 from .._support._caveats import Caveat, reported
 from .._support._steady_state import MIN_CHANGE
 from ..checkers._trace_gaps import Gap
@@ -105,7 +104,9 @@ class Quality(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of correct and false suspicions: :func:`distlab.plot.suspicions`."""
-        return _deferred.plot.suspicions(self, ax, **options)
+        from .. import plot
+
+        return plot.suspicions(self, ax, **options)
 
     def __repr__(self) -> str:
         seconds = self._mean(self["detection"])
@@ -123,7 +124,6 @@ class DetectingCluster(Cluster):
     """The base class of clusters whose nodes record their suspicions in the trace."""
 
     _traits = Traits(
-        picture="_systems.draw_detection",
         check_advice="A failure detector stores no data: use the cluster's quality()",
     )
     _suspects: ClassVar[str] = "suspects"  # the label of the trace note with which a suspicion starts
@@ -171,7 +171,9 @@ class DetectingCluster(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_detection
+
+        return draw(draw_detection, self, ax, **options)
 
 
 def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, ...]) -> Any:

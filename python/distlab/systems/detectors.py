@@ -11,7 +11,6 @@ from typing import Any, Literal, Protocol
 from .. import units
 from .._compat._setting import Setting
 from .._core import nanoseconds
-from .._support import _deferred
 from .._support._rules import Rules, needs
 from ..cluster.hardware import Pace, at_least, stretched
 from ..errors import ParameterError, ParameterTypeError
@@ -227,7 +226,9 @@ class Phi(Setting):
 
     def plot(self, intervals: Iterable[Duration] = (), ax: Any = None, **options: Any) -> Any:
         """Plot phi over the time since the last heartbeat: :func:`distlab.plot.phi`."""
-        return _deferred.plot.phi(self, intervals, ax, **options)
+        from .. import plot
+
+        return plot.phi(self, intervals, ax, **options)
 
     def to_data(self) -> dict[str, Any]:
         threshold, normal = self._threshold(), self._is_normal()

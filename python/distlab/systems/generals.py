@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
 from .. import units
 from .._compat._saved import savable
-from .._support import _deferred
 from ..cluster import Cluster, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
@@ -162,7 +161,6 @@ class Generals(Cluster):
         machine_parts=(),
         breaking_point=Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four"),
         mutant_scenarios={"count_all": MutantScenario({"nodes": 7, "rounds": 2})},
-        picture="_systems.draw_generals",
         words=WORDS,
         check_advice="The generals promise agreement: use the cluster's agree() and obeyed()",
     )
@@ -410,7 +408,9 @@ class Generals(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_generals
+
+        return draw(draw_generals, self, ax, **options)
 
 
 def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, list[str]]]:

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from typing import Any, Self
 
 from .. import units
-from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..cluster import Op
 from ..errors import ParameterError
@@ -71,12 +70,16 @@ class LeaderCluster(StoreCluster):
 
     def timeline(self) -> dict[str, Any]:
         """Return all changes of roles as columns ``time`` (seconds), ``node``, ``role`` and ``term``, and ``names``."""
-        changes: dict[str, Any] = _deferred.plot.role_changes(self._recorded("the changes of roles").columns)
+        from .. import plot
+
+        changes: dict[str, Any] = plot.role_changes(self._recorded("the changes of roles").columns)
         return changes
 
     def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
         """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
+        from .. import plot
+
         is_empty = not len(self._recorded("the changes of roles", accept=Gap.ANY))  # the plot then says so itself
         columns = self._recorded("the changes of roles", accept=Gap.ANY if is_empty else Gap.CLEARED).columns
-        usual = {"faults": _deferred.plot.fault_intervals(columns, self._now), "until": self._now, "seed": self.seed}
-        return _deferred.plot.timeline(_deferred.plot.role_changes(columns), ax, **{**usual, **options})
+        usual = {"faults": plot.fault_intervals(columns, self._now), "until": self._now, "seed": self.seed}
+        return plot.timeline(plot.role_changes(columns), ax, **{**usual, **options})

@@ -9,7 +9,6 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
-from .._support import _deferred
 from .._support._rules import Rules, harmless
 from ..checkers._trace_gaps import Gap
 from ..clocks import Lamport
@@ -119,7 +118,6 @@ class MutualExclusion(Cluster):
         machine_parts=("disk at start",),
         breaking_point=Limit(("crash",)),
         mutant_scenarios=MUTANT_SCENARIOS,
-        picture="_systems.draw_mutual_exclusion",
         words=WORDS,
         check_advice="Mutual exclusion promises one holder at a time, which check_invariants=True checks during a run",
     )
@@ -244,4 +242,6 @@ class MutualExclusion(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_mutual_exclusion
+
+        return draw(draw_mutual_exclusion, self, ax, **options)

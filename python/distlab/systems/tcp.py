@@ -12,7 +12,6 @@ import numpy as np
 from .. import units
 from .._compat._saved import Savable, savable
 from .._core import nanoseconds
-from .._support import _deferred
 from .._support._rules import Rules, not_with, refused
 from ..checkers._trace_gaps import Gap
 from ..checkers.records import Trace
@@ -162,7 +161,9 @@ class Segments(Savable, list[Segment]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the segments as arrows between the hosts, with time running down: :func:`distlab.plot.segments`."""
-        return _deferred.plot.segments(self, ax, **options)
+        from .. import plot
+
+        return plot.segments(self, ax, **options)
 
 
 def captured(trace: Trace) -> Segments:

@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .._support import _deferred
 from ..checkers.records import Trace
 from ..frames import Columns
 
@@ -65,7 +64,9 @@ class CongestionWindow(Columns):
         >>> import distlab as dl
         >>> ax = dl.Tcp(congestion="reno").run().congestion_window().plot()
         """
-        return _deferred.plot.congestion_window(self, ax, **options)
+        from .. import plot
+
+        return plot.congestion_window(self, ax, **options)
 
 
 class _Change(NamedTuple):

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from .. import units
 from .._compat._saved import savable
 from .._core import nanoseconds, stored_value
-from .._support import _deferred
 from .._support._rules import Rules, needs, not_with, refused
 from ..checkers._history_columns import INFO, OK
 from ..checkers._schedule_text import looks_like_a_schedule
@@ -271,7 +270,6 @@ class Transactions(Cluster):
         breaking_point=Limit(("disk_lies",), within=("crash",)),
         mutant_scenarios=PROVOKED,
         can_be_part=True,
-        picture="_systems.draw_transactions",
         words=WORDS,
     )
     mutants = MUTANTS
@@ -461,7 +459,9 @@ class Transactions(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ..plot.systems._systems import draw, draw_transactions
+
+        return draw(draw_transactions, self, ax, **options)
 
 
 def without_retries(tolerance: Tolerance) -> Tolerance:

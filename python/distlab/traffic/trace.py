@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._compat._saved import Savable
-from .._support import _deferred
 from .._support._rules import Rules, needs, not_with, refused
 from ..checkers.records import Latency
 from ..distributions import Empirical
@@ -161,9 +160,9 @@ class RequestTrace(Savable):
             raise ParameterTypeError("times", times, "a list or an array; read a file with RequestTrace.read(path)")
         given = {"time": times, "key": keys, "kind": kinds, "client": clients, "cost": costs}
         arrays = Arrays({role: (f"{role}s", it) for role, it in given.items() if it is not None or role == "time"})
-        fields = _deferred.log_reading.fields_of(
-            arrays, None, _deferred.log_reading.Options.of(unit, origin, speed, rename, cost_unit, spread)
-        )
+        from . import reading
+
+        fields = reading.fields_of(arrays, None, reading.Options.of(unit, origin, speed, rename, cost_unit, spread))
         vars(self).update(vars(self._made_of(fields)))
 
     @classmethod
@@ -256,14 +255,14 @@ class RequestTrace(Savable):
         >>> trace.assumptions["logged_at"]
         "end of each request, minus 'request_time' (s)"
         """
-        options = _deferred.log_reading.Options.of(
+        from . import reading
+
+        options = reading.Options.of(
             unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal, malformed
         )
         wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
-        with _deferred.log_reading.file_records(
-            path, wanted, delimiter, encoding, log_format, options.decimal
-        ) as records:
-            return cls._made_of(_deferred.log_reading.fields_of(records, wanted, options))
+        with reading.file_records(path, wanted, delimiter, encoding, log_format, options.decimal) as records:
+            return cls._made_of(reading.fields_of(records, wanted, options))
 
     @classmethod
     @Rules(rename=not_with(kind=None), success=_NEEDS_STATUS)
@@ -334,11 +333,13 @@ class RequestTrace(Savable):
         >>> trace.times.tolist(), trace.keys, trace.costs.tolist()
         ([0.25, 0.5], ['/a', '/b'], [0.2, 0.08])
         """
-        options = _deferred.log_reading.Options.of(
+        from . import reading
+
+        options = reading.Options.of(
             unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal
         )
         wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
-        return cls._made_of(_deferred.log_reading.fields_of(Table(columns, wanted), wanted, options))
+        return cls._made_of(reading.fields_of(Table(columns, wanted), wanted, options))
 
     @property
     def times(self) -> NDArray[np.float64]:
@@ -424,7 +425,9 @@ class RequestTrace(Savable):
         >>> log.summary().availability, log.summary().mean
         (0.5, 0.02)
         """
-        return _deferred.logged_summary.summary_of(self, start, end, against, deadline)
+        from ..cluster.workloads.logged_summary import summary_of
+
+        return summary_of(self, start, end, against, deadline)
 
     @Rules(ttl=refused(needs("cache")), workers=refused(needs("cores")), by=refused(needs("cores")))
     def own_work(
@@ -709,4 +712,6 @@ def trace_of(source: TraceSource) -> RequestTrace | None:
                 )
         columns = list(zip(*rows, strict=True))
     arrays = Arrays({role: ("trace", it) for role, it in zip(("time", "key", "kind", "client"), columns, strict=False)})
-    return RequestTrace._made_of(_deferred.log_reading.fields_of(arrays, None, _deferred.log_reading.Options.of()))
+    from . import reading
+
+    return RequestTrace._made_of(reading.fields_of(arrays, None, reading.Options.of()))

@@ -1,15 +1,12 @@
 """Other code learns the properties of a system from its record, and not from its name."""
 
 from dataclasses import replace
-from pkgutil import resolve_name
 
 import pytest
 
 import distlab as dl
 from distlab.cluster import Traits
-from distlab.experiments.swarms.promises import every_system
 from distlab.live.refusals import require_startable
-from distlab.plot import systems as pictures
 from distlab.systems._readable import ReadableCluster
 from distlab.widgets._systems import narration
 from support.platforms import needs
@@ -47,22 +44,6 @@ def test_only_the_classes_of_users_inherit_that_a_system_runs_live():
     assert ReadableCluster._traits.runs_live
     with pytest.raises(dl.LiveError, match="^ReadableCluster has not been tested .* Chain, Dynamo, Paxos"):
         require_startable(ReadableCluster({"a": {"echo": {}}}))
-
-
-def test_every_declared_picture_exists_and_has_a_plot_method():
-    drawn = [system for system in every_system() if system._traits.picture]
-    assert len(drawn) > 10
-    for system in drawn:
-        assert callable(resolve_name(f"{pictures.__name__}.{system._traits.picture}"))
-        assert system.plot is not dl.Cluster.plot
-
-
-def test_a_picture_can_be_in_a_new_file(tmp_path, monkeypatch):
-    source = "def draw(picture, cluster):\n    ax = picture.timeline()\n    ax.set_gid('new')\n    return ax\n"
-    (tmp_path / "_new_picture.py").write_text(source, encoding="utf-8")
-    monkeypatch.setattr(pictures, "__path__", [*pictures.__path__, str(tmp_path)])
-    bank = variant(dl.Bank, picture="_new_picture.draw")(2)
-    assert bank.run_for("1s").plot().get_gid() == "new"
 
 
 def test_the_player_takes_its_words_from_the_record():

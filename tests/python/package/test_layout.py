@@ -1,13 +1,15 @@
 """Rules for the files of the package that import-linter cannot express."""
 
 import ast
+import tomllib
 from collections import Counter
+from importlib.util import resolve_name
 from pathlib import Path
 
 import pytest
 
 import distlab as dl
-from distlab._support import _deferred
+from support.paths import ROOT
 
 PACKAGE = Path(dl.__file__).parent
 LOADERS = {
@@ -55,42 +57,38 @@ def test_modules_do_not_import_public_names_from_the_top():
     assert [it for it in found if it[1] not in modules] == []
 
 
-def deferred_names(source):
-    """Return the names that a module takes from ``_deferred`` inside functions, and those that it takes on import."""
-    tree = ast.parse(source)
-    bodies = (part for node in ast.walk(tree) if isinstance(node, ast.FunctionDef) for part in node.body)
-    in_functions = {node for part in bodies for node in ast.walk(part)}
-    late, early = set(), set()
-    for node in ast.walk(tree):
-        match node:
-            case ast.Attribute(ast.Name("_deferred"), name):
-                (late if node in in_functions else early).add(name)
-            case ast.ImportFrom(module, names) if (module or "").endswith("_deferred"):
-                early.update(alias.name for alias in names)
-    return late, early
+def imported_at_once(source, package):
+    """Return the modules and names that a module imports by relative imports while it is itself imported."""
+    imports = (statement for statement in ast.parse(source).body if isinstance(statement, ast.ImportFrom))
+    return {
+        f"{resolve_name('.' * statement.level + (statement.module or ''), package)}.{alias.name}"
+        for statement in imports
+        for alias in statement.names
+    }
+
+
+def test_a_module_finds_its_imports_outside_of_functions():
+    source = "from .. import plot\nfrom .a import b\ndef f():\n    from .. import widgets"
+    assert imported_at_once(source, "distlab.memory") == {"distlab.plot", "distlab.memory.a.b"}
 
 
 @pytest.mark.thorough
-def test_deferred_modules_are_all_used_and_only_inside_functions():
-    sources = (path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py") if path.stem != "_deferred")
-    late, early = zip(*(deferred_names(source) for source in sources if "_deferred" in source), strict=True)
-    assert set().union(*early) == set()
-    assert set().union(*late) == set(_deferred._full_names())
-
-
-@pytest.mark.parametrize(
-    "code",
-    ["from .._deferred import plot", "class A:\n    draw = _deferred.plot.bars", "def f(a=_deferred.plot):\n    pass"],
-)
-def test_a_deferred_module_that_is_used_on_import_is_found(code):
-    assert deferred_names(code) == (set(), {"plot"})
-
-
-def test_only_listed_modules_are_deferred():
-    for name, full_name in _deferred._full_names().items():
-        assert getattr(_deferred, name).__name__ == full_name
-    assert _deferred.plot is dl.plot
-    assert not hasattr(_deferred, "cli")
+def test_imports_against_the_order_of_layers_are_only_inside_functions():
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"][
+        "contracts"
+    ]
+    exceptions = [rule.split(" -> ") for contract in contracts for rule in contract.get("ignored_imports", ())]
+    exceptions = [pair for pair in exceptions if "migrations" not in " ".join(pair)]
+    above_plots = ("distlab.cli", "distlab.assignments", "distlab.practice", "distlab.widgets", "distlab.plot")
+    found = []
+    for path in PACKAGE.rglob("*.py"):
+        module = ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts)
+        names = imported_at_once(path.read_text(encoding="utf-8"), module.rpartition(".")[0])
+        for importer, imported in exceptions:
+            if importer == module or (importer == "distlab.**" and not module.startswith(above_plots)):
+                found += [(module, name) for name in names if f"{name}.".startswith(imported.removesuffix("**"))]
+    assert len(exceptions) > 10
+    assert found == []
 
 
 def test_no_folder_has_more_than_30_source_files():

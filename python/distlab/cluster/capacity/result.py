@@ -11,7 +11,6 @@ import numpy as np
 
 from ... import units
 from ..._compat._saved import Savable
-from ..._support import _deferred
 from ..._support._caveats import LOWER_BOUND, NO_STEADY_STATE, Caveat
 from ...checkers.records import table
 from ...frames import Columns
@@ -110,7 +109,9 @@ class Capacity(Savable):
 
     def plot(self, ax: Axes | None = None, *, label: str | None = None, **options: Any) -> Axes:
         """Plot the latency against the throughput: see :func:`distlab.plot.capacity`."""
-        return _deferred.plot.capacity(self, ax, label=label, **options)
+        from ... import plot
+
+        return plot.capacity(self, ax, label=label, **options)
 
     def _asdict(self) -> dict[str, Any]:
         return {"throughput": self.throughput, "bottleneck": self.bottleneck, "notes": " ".join(self.notes)}

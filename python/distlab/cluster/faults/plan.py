@@ -20,7 +20,6 @@ from ..._compat._saved import Savable, write_whole
 from ..._compat.migrations.formats import upgraded_plan
 from ..._core import nanoseconds, paired_faults, shrink_plan
 from ..._keys import PickledByKey
-from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
 from ..._support._text_files import TextFile
 from ...checkers.records import table
@@ -680,7 +679,9 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the faults by node and time: :func:`distlab.plot.plan`."""
-        return _deferred.plot.plan(self, ax, **options)
+        from ... import plot
+
+        return plot.plan(self, ax, **options)
 
     def to_code(self) -> str:
         """Return Python code that creates the plan."""

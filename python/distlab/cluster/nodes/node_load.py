@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import World, nanoseconds
-from ..._support import _deferred
 from ...checkers.records import table
 from ...errors import ParameterError, UnknownNode
 from ...frames import Columns, data_frame
@@ -225,7 +224,9 @@ class NodeLoad(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the load of each node over time: :func:`distlab.plot.node_load`."""
-        return _deferred.plot.node_load(self, ax, **options)
+        from ... import plot
+
+        return plot.node_load(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.nodes) * len(self._durations)

@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from ..._support import _deferred
 from ..._usercode.digests import name_of
 from ..._usercode.registry import Registry, numbered
 from ...errors import ParameterError
@@ -65,7 +64,9 @@ def begin(kind: str, given: str, machine: int, machines: int) -> Generator[Any, 
     function = _preferred.get({}).get(name) or _known.get(kind) or _given.get(name)
     if function is None:
         raise ParameterError("nodes", kind, "the function of this name, passed as load(..., nodes=[function])")
-    return _with_json_result(_deferred.dsm_programs.begin(function, json.loads(given), machine, machines))
+    from ...systems.dsm import programs
+
+    return _with_json_result(programs.begin(function, json.loads(given), machine, machines))
 
 
 def _with_json_result(program: Generator[Any, Any, Any]) -> Generator[Any, Any, str | None]:

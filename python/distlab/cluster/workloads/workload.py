@@ -19,7 +19,6 @@ from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
 from ..._keys import PickledByKey
-from ..._support import _deferred
 from ..._support._caveats import Caveat, scope_of
 from ..._support._exports import batches, decoded
 from ..._support._room import collected, has_room
@@ -909,9 +908,11 @@ class Load(PickledByKey):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the latencies over time, with faults and a changing rate: :func:`distlab.plot.latency_series`."""
+        from ... import plot
+
         run = self._cluster
-        usual = {"faults": _deferred.plot.fault_intervals(run, run._now, detailed=True), "seed": run.seed}
-        return _deferred.plot.latency_series(self, ax, **{**usual, **options})
+        usual = {"faults": plot.fault_intervals(run, run._now, detailed=True), "seed": run.seed}
+        return plot.latency_series(self, ax, **{**usual, **options})
 
     if not TYPE_CHECKING:
 

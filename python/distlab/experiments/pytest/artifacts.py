@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from ..._compat._saved import write_whole, written
-from ..._support import _deferred
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import Gap
 from ...cluster.faults.watching import watching
@@ -69,8 +68,10 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str], r
         files["replay.py"] = lambda path: write_whole(path, replay.encode())
     steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
     if steps is not None and steps._is_cluster:
+        from ...plot._failure_sequence import counterexample_excerpt
+
         files["counterexample.html"] = partial(_diagram, steps)
-        files["sequence.png"] = lambda path: _write_png(_deferred.failure_plots.counterexample_excerpt(steps), path)
+        files["sequence.png"] = lambda path: _write_png(counterexample_excerpt(steps), path)
     saved = []
     # The pictures repeat the run, and with it the output and the warnings of the user's handlers.
     with without_output(), warnings.catch_warnings(action="ignore"):
@@ -150,13 +151,17 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
 
 def _diagram(counterexample: Counterexample, path: Path) -> None:
     """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
+    from ... import widgets
+
     title = f"Counterexample to {counterexample.property}; each second stands for one step"
-    _deferred.widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
+    widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
 
 
 def _sequence(cluster: Cluster, error: BaseException | None, path: Path) -> None:
     """Write the sequence diagram of a run's end. A run without a full trace is repeated with one, if that is safe."""
-    if not _deferred.failure_plots.can_draw():
+    from ...plot._failure_sequence import can_draw
+
+    if not can_draw():
         return
     title = "" if error is None else _summary(error)
     if cluster._recorded("the messages", accept=Gap.ANY).level == "full":
@@ -179,12 +184,16 @@ def _sequence(cluster: Cluster, error: BaseException | None, path: Path) -> None
 
 
 def _write_png(excerpt: Excerpt, path: Path) -> None:
-    if (png := _deferred.failure_plots.png_of(excerpt)) is not None:
+    from ...plot._failure_sequence import png_of
+
+    if (png := png_of(excerpt)) is not None:
         write_whole(path, png)
 
 
 def _view(cluster: Cluster, path: Path) -> None:
     """Write a player. If that fails for Python nodes, as when a handler raises, write a space-time diagram."""
+    from ... import widgets
+
     try:
         (_manual_page if cluster.manual else _page)(cluster, path)
     except _HANDLER_ERRORS as error:
@@ -193,17 +202,21 @@ def _view(cluster: Cluster, path: Path) -> None:
             raise
         with watching() as repeated, suppress(*_HANDLER_ERRORS):
             record.again(cluster._view.event_count + 1, trace="full")
-        _deferred.widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
+        widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
 
 
 def _manual_page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player with a step for each call since the cluster entered manual mode."""
-    _deferred.widgets.player(cluster, start=0, events=MAX_EVENTS, title=path.parent.name).to_html(path)
+    from ... import widgets
+
+    widgets.player(cluster, start=0, events=MAX_EVENTS, title=path.parent.name).to_html(path)
 
 
 def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
+    from ... import widgets
+
     with repetition(lambda: cluster._run_record().again(cluster._view.event_count - MAX_EVENTS)) as again:
         again.watch(False)
         until, title = max(cluster._now, again._now), path.parent.name
-        _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
+        widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, cast
 from ... import units
 from ..._compat._saved import Savable
 from ..._parallel._progress import progress_bar
-from ..._support import _deferred
 from ..._support._expect import FLAG, expect
 from ..._usercode.changes import Versions, changed_since
 from ..._usercode.hidden_runs import current_log, hidden_runs, shown_run
@@ -219,9 +218,12 @@ class Failure(Savable):
         return self.story().to_html(path)
 
     def _repr_html_(self) -> str:
+        from ... import widgets
+        from ...plot._failure_sequence import image_html
+
         story, excerpt = self._told()
-        image = _deferred.failure_plots.image_html(excerpt) if excerpt is not None and self.is_shrunk else ""
-        return _deferred.widgets.story_html(story, image)
+        image = image_html(excerpt) if excerpt is not None and self.is_shrunk else ""
+        return widgets.story_html(story, image)
 
     @one_call
     def _shrunk_exception(self, seconds: float = SHRINK_SECONDS) -> Exception:
@@ -300,7 +302,9 @@ class Failure(Savable):
         >>> found.failures[0].plot().get_xlabel()
         'time (s)'
         """
-        return _deferred.plot.failure(self, ax, **options)
+        from ... import plot
+
+        return plot.failure(self, ax, **options)
 
 
 def failure_of(outcome: Outcome, strategy: str) -> Failure:

@@ -12,7 +12,6 @@ from ... import units
 from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
-from ..._support import _deferred
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, expect
 from ...checkers.records import table
 from ...cluster import Cluster
@@ -102,9 +101,11 @@ class Scorecard(Savable):
         >>> card.plot().get_xlabel()
         'runs until found'
         """
+        from ... import plot
+
         runs = {it.mutant + ("" if it.found else " (not found)"): it.runs for it in self.scores}
         defaults: dict[str, Any] = {"xlabel": "runs until found", "title": self.name}
-        return _deferred.plot.bars(runs or {"no mutant": 0}, ax, **(defaults | options))
+        return plot.bars(runs or {"no mutant": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         width = max((len(it.mutant) for it in self.scores), default=0)

@@ -17,7 +17,6 @@ from ..._compat._saved import Savable
 from ..._core import nanoseconds
 from ..._parallel._executors import checked
 from ..._parallel._runner import UNLIMITED, Runner
-from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from ..._usercode.hidden_runs import current_log, hidden_runs
 from ...checkers.records import table
@@ -165,12 +164,14 @@ class Swarm(Savable):
         >>> [label.get_text() for label in swarm.plot().get_yticklabels()]
         ['passed']
         """
+        from ... import plot
+
         counts = {"no verdict" if self.doubts else "passed": self.runs - len(self.failures) - len(self.unknown)}
         counts |= Counter(f"failed: {it.broken}" for it in self.failures)
         counts |= Counter("checker gave up" for _ in self.unknown)
         title = f"never reached: {', '.join(self.missing)}" if self.missing else None
         defaults: dict[str, Any] = {"xlabel": "runs", "title": title}
-        return _deferred.plot.bars(counts, ax, **(defaults | options))
+        return plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         if self.doubts and self._ok is None:

@@ -19,7 +19,6 @@ from ... import units
 from ..._parallel._batches import Done, Work
 from ..._parallel._executors import checked
 from ..._parallel._runner import HERE, Runner, seed_list
-from ..._support import _deferred
 from ..._support._caveats import NO_STEADY_STATE, Caveat
 from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, TEXT, expect
 from ..._support._room import fits
@@ -360,7 +359,9 @@ class Sweep(MarkedColumns):
         If only one parameter varies, it is the default of ``x``. ``kind="cdf"`` plots the distribution over the seeds.
         See :func:`distlab.plot.sweep`.
         """
-        return _deferred.plot.sweep(self, x, y, by, ax, **options)
+        from ... import plot
+
+        return plot.sweep(self, x, y, by, ax, **options)
 
     def __repr__(self) -> str:
         varied = ", ".join(f"{len(values)} {name}" for name, values in self.grid.items())

@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import savable
 from ..._core import nanoseconds, volumes_throughput, volumes_unavailable
-from ..._support import _deferred
 from ..._support._expect import INTEGER, LIST, NONE, TEXT, expect
 from ..._support._room import fits
 from ...errors import ParameterError
@@ -124,7 +123,9 @@ class Throughput(NamedTuple):
         >>> dl.chain_throughput(until="2s", every="1s").plot().get_ylabel()
         'requests per second'
         """
-        return _deferred.plot.volume_throughput(self, ax, **options)
+        from ... import plot
+
+        return plot.volume_throughput(self, ax, **options)
 
 
 def chain_throughput(

@@ -10,7 +10,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._support import _deferred
 from ..._support._expect import FLAG, NONE, TEXT, expect
 from ...checkers._trace_gaps import Gap
 from ...errors import ParameterError
@@ -129,7 +128,9 @@ def sequence(
     expect(FLAG, background=background)
     style.pyplot()
     if isinstance(cluster, Failure | Counterexample):
-        return _deferred.failure_plots.sequence_of(cluster, follow, window, nodes, ax, title, background=background)
+        from .._failure_sequence import sequence_of
+
+        return sequence_of(cluster, follow, window, nodes, ax, title, background=background)
     run, bounds = Run(cluster), None if window is None else given.window(window)
     operations = None if follow is None else operations_of(follow)
     lanes = chosen_lanes(run, nodes)

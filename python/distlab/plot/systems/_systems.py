@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
-from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -47,13 +46,12 @@ Period = tuple[str, float, float, Any]
 
 
 @literal_text
-def draw(cluster: Cluster, ax: Axes | None, **options: Any) -> Axes:
-    """Draw a system's ``_traits.picture``, or the timeline with its explanation if there is nothing to draw."""
+def draw(function: Callable[[Picture, Any], Axes], cluster: Cluster, ax: Axes | None, **options: Any) -> Axes:
+    """Draw a system's picture with ``function``, or the timeline with its explanation if there is nothing to draw."""
     for name in options.keys() - OPTIONS:
         problem = f"is not an option of {type(cluster).__name__}.plot(); the options are {', '.join(OPTIONS)}"
         raise ParameterTypeError(name, options[name], problem=problem)
     picture = Picture(cluster, ax, **{"seed": cluster.seed, **options})
-    function: Callable[[Picture, Cluster], Axes] = resolve_name(f"{__package__}.{cluster._traits.picture}")
     return picture.timeline() if picture.is_empty else function(picture, cluster)
 
 

@@ -10,7 +10,6 @@ import numpy as np
 
 from ... import units
 from ..._core import nanoseconds
-from ..._support import _deferred
 from ..._support._expect import INTEGER, LIST, expect
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op, Traits
@@ -183,7 +182,6 @@ class AtomicCommit(Cluster):
         timeout_advice="a longer vote_timeout=, and raise its other timeouts by the same factor",
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
-        picture="_systems.draw_commitment",
         peer_roles=("participant",),
     )
     mutants: ClassVar[tuple[str, ...]] = ()
@@ -570,7 +568,9 @@ class AtomicCommit(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_commitment
+
+        return draw(draw_commitment, self, ax, **options)
 
 
 def parts_per_million(value: float, parameter: str) -> int:

@@ -15,7 +15,6 @@ from numpy.typing import ArrayLike
 
 from ... import units
 from ..._core import Content, World, nanoseconds
-from ..._support import _deferred
 from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ..._support._rules import Rules, needs, not_with, refused
 from ...checkers.history import History
@@ -172,7 +171,6 @@ class Dsm(Cluster):
         breaking_point=Limit(("crash",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
-        picture="_systems.draw_dsm",
         words=WORDS,
         check_advice='Most protocols of shared memory promise only check("sequential"), and "treadmarks" and "eager"'
         " only under locks",
@@ -823,7 +821,9 @@ class Dsm(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_dsm
+
+        return draw(draw_dsm, self, ax, **options)
 
 
 def _lock_names(locks: Any) -> list[str]:

@@ -10,7 +10,6 @@ from weakref import WeakKeyDictionary
 
 from ... import units
 from ..._compat._saved import Savable
-from ..._support import _deferred
 from ...errors import ParameterError
 from ...units import Duration
 from .arrays import Array
@@ -60,7 +59,9 @@ class SpeedUp(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the speed-up over the number of machines: :func:`distlab.plot.speed_up`."""
-        return _deferred.plot.speed_up(self, ax, **options)
+        from ... import plot
+
+        return plot.speed_up(self, ax, **options)
 
     def __repr__(self) -> str:
         pairs = ", ".join(f"{count}: {it:.2f}" for count, it in zip(self.machines, self.speed_ups, strict=True))

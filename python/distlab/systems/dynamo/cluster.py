@@ -9,7 +9,6 @@ from typing import Any, ClassVar, Self, Unpack
 import numpy as np
 
 from ... import units
-from ..._support import _deferred
 from ..._support._room import fits
 from ..._support._rules import Rule, Rules, harmless, needs, not_with, refused
 from ...checkers._history_columns import STATUS
@@ -212,7 +211,6 @@ class Dynamo(ClientCluster):
         can_be_part=True,
         runs_live=True,
         membership_attributes=("_changes", "_members", "_servers"),
-        picture="_systems.draw_dynamo",
         words=WORDS,
         has_hash_ring=True,
         everyday_names="plot_ring",
@@ -707,7 +705,9 @@ class Dynamo(ClientCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_dynamo
+
+        return draw(draw_dynamo, self, ax, **options)
 
 
 def _members(ring: Mapping[str, Any]) -> list[str]:

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import nanoseconds, quorum_trials
-from ..._support import _deferred
 from ..._support._room import fits
 from ..._support._rules import Rules, needs, not_with, refused
 from ..._support._tables import explanation, html_of
@@ -348,7 +347,9 @@ class Staleness(Savable):
         >>> dl.Quorum(3, r=1, w=1).simulate(dl.Exponential("5ms"), trials=100).plot().get_ylabel()
         'probability of a fresh read'
         """
-        return _deferred.plot.staleness(self, ax, **options)
+        from ... import plot
+
+        return plot.staleness(self, ax, **options)
 
     def __repr__(self) -> str:
         return (

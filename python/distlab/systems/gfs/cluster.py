@@ -10,7 +10,6 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 
 from ... import units
 from ..._core import Content, nanoseconds
-from ..._support import _deferred
 from ..._support._rules import Rules, harmless
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
@@ -208,7 +207,6 @@ class Gfs(Cluster):
         machine_parts=("disk", "torn writes", "checksums", "disk work", "clock"),
         breaking_point=Limit(("wipe",)),
         mutant_scenarios=MUTANT_SCENARIOS,
-        picture="_systems.draw_gfs",
         words=WORDS,
         peer_roles=("chunkserver",),
     )
@@ -570,7 +568,9 @@ class Gfs(Cluster):
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
         """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""
-        return _deferred.plot.chunk_layout(self, ax, **options)
+        from ... import plot
+
+        return plot.chunk_layout(self, ax, **options)
 
     def stale_reads(self) -> list[GfsOp]:
         """Return the reads that returned stale data.
@@ -819,7 +819,9 @@ class Gfs(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_gfs
+
+        return draw(draw_gfs, self, ax, **options)
 
 
 def _overlap_writes(gfs: Gfs) -> None:

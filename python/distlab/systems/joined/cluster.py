@@ -14,7 +14,6 @@ import numpy as np
 from ... import units
 from ..._core import World
 from ..._keys import by_key, resolved
-from ..._support import _deferred
 from ..._support._room import fits
 from ..._support._rules import Rule, Rules
 from ...checkers.history import History
@@ -440,7 +439,9 @@ class System(Cluster):
         >>> site.run(until="2s").plot(show="latency", window=("1s", "2s")).get_ylabel()
         'web'
         """
-        return _deferred.tier_plots.tiers(self, ax, **options)
+        from ...plot.systems._tiers import tiers
+
+        return tiers(self, ax, **options)
 
     def plot_request(
         self,
@@ -473,10 +474,14 @@ class System(Cluster):
         >>> [label.get_text().strip() for label in site.run_for("1s").plot_request(op).get_yticklabels()]
         ['web: read x', 's0', 'db: read x']
         """
-        return _deferred.request_plots.waterfall(self, request, ax, quantile=quantile, window=window)
+        from ...plot.systems._waterfall import waterfall
+
+        return waterfall(self, request, ax, quantile=quantile, window=window)
 
     def _repr_html_(self) -> str:
-        return _deferred.widgets.system_html(self)
+        from ... import widgets
+
+        return widgets.system_html(self)
 
     def _warm_time(self, load: int | None = None) -> float:
         return self._receiver(load)._warm_time()

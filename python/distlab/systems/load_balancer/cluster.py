@@ -12,7 +12,6 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
-from ..._support import _deferred
 from ..._support._rules import Rule, Rules, needs, not_with, refused
 from ...checkers.records import table
 from ...cluster import Cluster, Traits
@@ -763,7 +762,9 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         >>> pool.run().plot(show="latency").get_ylabel()
         'latency'
         """
-        return _deferred.plot.load_balancer(self, ax, **options)
+        from ... import plot
+
+        return plot.load_balancer(self, ax, **options)
 
     # -- model checking and display -------------------------------------------------------------------
 

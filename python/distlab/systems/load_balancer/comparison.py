@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
-from ..._support import _deferred
 from ..._support._caveats import NO_STEADY_STATE, Caveat, reported
 from ..._support._rules import Rules, harmless
 from ...checkers.records import table
@@ -160,7 +159,9 @@ class PolicyComparison(Savable):
         >>> dl.compare_policies(["random"], [0.3, 0.6], requests=300).plot().get_ylabel()
         'mean latency'
         """
-        return _deferred.plot.policies(self, ax, **options)
+        from ... import plot
+
+        return plot.policies(self, ax, **options)
 
     def __repr__(self) -> str:
         loads = "utilization " + " to ".join(f"{it:g}" for it in sorted({min(self.utilization), max(self.utilization)}))

@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._compat._saved import Savable
-from ..._support import _deferred
 from ..._support._room import fits
 from ...checkers.records import table
 from ...frames import Columns
@@ -125,7 +124,9 @@ class TraceComparison(Savable):
         >>> dl.compare_policies(["random"], trace=[0.1, 0.2, 0.3]).plot().get_ylabel()
         'p99 latency'
         """
-        return _deferred.plot.policies(self, ax, quantity=quantity)
+        from ... import plot
+
+        return plot.policies(self, ax, quantity=quantity)
 
     def _rows(self) -> list[list[str]]:
         def duration(seconds: float) -> str:

@@ -13,7 +13,6 @@ from ... import units
 from ..._compat.migrations.jobs import guessed_text_of
 from ..._core import Content
 from ..._parallel._executors import checked
-from ..._support import _deferred
 from ..._support._rules import Rules, needs, not_with, refused
 from ...cluster import Traits
 from ...cluster.contents import Generated
@@ -161,7 +160,6 @@ class MapReduce(Gfs):
         min_load_after_repair_ns=units.SECOND,
         breaking_point=Limit(("wipe",)),
         mutant_scenarios=dict.fromkeys(mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words)),
-        picture="_systems.draw_map_reduce",
         words=WORDS,
         rare_names="chunkservers damage locks promote regions replica stale_reads",
     )
@@ -683,7 +681,9 @@ class MapReduce(Gfs):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_map_reduce
+
+        return draw(draw_map_reduce, self, ax, **options)
 
 
 def _bytes_of(text: str, parameter: str) -> Content:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ..._support import _deferred
 from ...cluster import Op
 from ...errors import LivelockError, ParameterError
 from ...frames import Columns
@@ -34,7 +33,9 @@ class Tasks(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
-        return _deferred.plot.job_tasks(self, ax, **options)
+        from ... import plot
+
+        return plot.job_tasks(self, ax, **options)
 
 
 class Rates(Columns):
@@ -42,7 +43,9 @@ class Rates(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the rates over time, as in figure 3 of the MapReduce paper: :func:`distlab.plot.job_rates`."""
-        return _deferred.plot.job_rates(self, ax, **options)
+        from ... import plot
+
+        return plot.job_rates(self, ax, **options)
 
 
 MIN_STALL = 600
@@ -216,7 +219,9 @@ class JobOp(Op):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
-        return _deferred.plot.job_tasks(self, ax, **options)
+        from ... import plot
+
+        return plot.job_tasks(self, ax, **options)
 
     def local(self) -> LocalRun:
         """Run the job on the same input in this process, for debugging or as a reference result."""

@@ -11,7 +11,6 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 
 from ... import units
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
-from ..._support import _deferred
 from ..._support._rules import Rules, not_with, refused
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op, Traits
@@ -312,7 +311,6 @@ class Rpc(Cluster):
         machine_parts=("disk", "torn writes", "clock"),
         breaking_point=Limit(("wipe",), within=("lossy",), options={"services": "counter", "nodes": 3}),
         mutant_scenarios=MUTANT_SCENARIOS,
-        picture="_systems.draw_rpc",
         words=WORDS,
         check_advice="RPC promises how often a call runs: use the cluster's executions(), or describe the service "
         "with spec=",
@@ -617,7 +615,9 @@ class Rpc(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_rpc
+
+        return draw(draw_rpc, self, ax, **options)
 
 
 def _json_size(text: str) -> int:

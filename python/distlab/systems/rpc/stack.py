@@ -9,7 +9,6 @@ import numpy as np
 
 from ... import units
 from ..._compat._saved import Savable, savable
-from ..._support import _deferred
 from ..._support._tables import explanation
 from ...checkers._trace_gaps import Gap
 from ...checkers.records import Trace, table
@@ -62,7 +61,9 @@ class CallStack(Savable, list[Layer]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the layers over time: :func:`distlab.plot.call_stack`."""
-        return _deferred.plot.call_stack(self, ax, **options)
+        from ... import plot
+
+        return plot.call_stack(self, ax, **options)
 
     def _texts(self) -> list[list[str]]:
         def time(it: float) -> str:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 
 from ... import units
 from ..._core import stored_value
-from ..._support import _deferred
 from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op, Traits
 from ...cluster.faults.fault_effects import Uses
@@ -95,7 +94,6 @@ class Synod(ReadableCluster):
         machine_parts=("disk",),
         breaking_point=Limit(weaker={"quorums": (1, 1)}, within=("partition",), options={"proposers": 5}),
         mutant_scenarios=SCENARIOS,
-        picture="_systems.draw_synod",
         words=WORDS,
         peer_roles=("acceptor",),
         check_advice="Synod promises that only one value is chosen, which check_invariants=True checks during a run",
@@ -423,4 +421,6 @@ class Synod(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_synod
+
+        return draw(draw_synod, self, ax, **options)

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable, savable
 from ..._core import drift_period, drift_reading, exchange_offset, nanoseconds
-from ..._support import _deferred, _quantities
+from ..._support import _quantities
 from ..._support._expect import FLAG, LIST, NONE, expect, instance_of
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
@@ -170,7 +170,9 @@ class ClockErrors(Savable):
         >>> dl.clock_errors(dl.Ntp((1, 1), seed=1), "20s", every="5s").plot().has_data()
         True
         """
-        return _deferred.plot.clock_error(self, ax, **options)
+        from ... import plot
+
+        return plot.clock_error(self, ax, **options)
 
     def __repr__(self) -> str:
         span = f"from {units.number_text(self.time[0])} s to {units.number_text(self.time[-1])} s"

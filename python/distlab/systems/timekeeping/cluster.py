@@ -7,7 +7,6 @@ from typing import Any, Unpack
 
 from ... import units
 from ..._core import nanoseconds
-from ..._support import _deferred
 from ...cluster import Cluster, Traits
 from ...cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
@@ -45,7 +44,6 @@ class ClockCluster(Cluster):
     """
 
     _traits = Traits(
-        picture="_systems.draw_clocks",
         everyday_names="skew wander",
         check_advice="Clock synchronization stores no data: measure it with dl.clock_errors()",
     )
@@ -111,7 +109,9 @@ class ClockCluster(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw(self, ax, **options)
+        from ...plot.systems._systems import draw, draw_clocks
+
+        return draw(draw_clocks, self, ax, **options)
 
 
 def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:

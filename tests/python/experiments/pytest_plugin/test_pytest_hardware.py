@@ -3,7 +3,7 @@
 import pytest
 
 import distlab as dl
-from distlab._support import _deferred
+from distlab.plot import _failure_sequence
 from support.inner_pytest import runner
 
 pytest_plugins = ["pytester"]
@@ -33,7 +33,7 @@ PLAN = "[(0.5, {'pause': {'node': 'n1'}}), (0.6, {'resume': {'node': 'n1'}}), (1
     ids=["plain", "endure", "plan with costs"],
 )
 def test_the_artifacts_of_a_shrunk_failure_name_its_hardware(pytester, monkeypatch, body, hardware):
-    monkeypatch.setattr(_deferred.failure_plots, "can_draw", lambda: False)  # a diagram takes most of the time
+    monkeypatch.setattr(_failure_sequence, "can_draw", lambda: False)  # a diagram takes most of the time
     pytester.makepyfile(test_it=TEST.format(body))
     pytester.syspathinsert()
     runner(pytester, monkeypatch)("--dl-artifacts=kept", "--dl-seed=1").assert_outcomes(failed=1)

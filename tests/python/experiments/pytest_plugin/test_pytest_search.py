@@ -3,7 +3,7 @@
 import pytest
 
 import distlab as dl
-from distlab._support import _deferred
+from distlab.plot import _failure_sequence
 from support import leases
 from support.inner_pytest import printed, replay_of, runner
 
@@ -14,7 +14,7 @@ HEAD = "import distlab as dl, pytest\nfrom support.leases import Worker, make\n"
 
 @pytest.fixture
 def run(pytester, monkeypatch):
-    monkeypatch.setattr(_deferred.failure_plots, "can_draw", lambda: False)
+    monkeypatch.setattr(_failure_sequence, "can_draw", lambda: False)
 
     def run(body, *options, before="", runs=25):
         test = f"@pytest.mark.distlab(runs={runs})\ndef test_it(dl_seed, capsys):\n    {body}"

@@ -6,7 +6,7 @@ import xml.etree.ElementTree as ET
 import pytest
 
 import distlab as dl
-from distlab._support import _deferred
+from distlab.plot import _failure_sequence
 from support.inner_pytest import printed, runner
 from support.tiers import slow
 
@@ -61,7 +61,7 @@ FORMS = {
 @pytest.fixture
 def run(pytester, monkeypatch):
     """Return a function that runs a test of the store. Its debugger prints the function in which it would stop."""
-    monkeypatch.setattr(_deferred.failure_plots, "can_draw", lambda: False)  # a diagram takes most of the time
+    monkeypatch.setattr(_failure_sequence, "can_draw", lambda: False)  # a diagram takes most of the time
 
     def run(test, *options, debugger="print('stop', sys._getframe(1).f_code.co_name, file=stops)", **others):
         monkeypatch.setattr("sys.breakpointhook", None)  # for its restoration
