@@ -70,6 +70,7 @@ impl Fields {
             return Ok(block.len().min(1)); // csv-core would continue with the next line
         }
         let input = &block[..block.len().min(MAX_LINE_LEN + 1)];
+        let next_line = self.reader.line() + 1;
         let (mut result, length, written, mut count) =
             self.reader.read_record(input, &mut self.text, &mut self.ends);
         let has_quotes = length != written + count;
@@ -81,15 +82,16 @@ impl Fields {
             self.reader.reset();
             return Err(if line_length(input) > MAX_LINE_LEN { "a shorter line" } else { UNCLOSED });
         }
-        if has_quotes && !self.has_only_enclosing_quotes(&input[..length], count) {
+        let is_one_line = self.reader.line() == next_line;
+        if has_quotes && !(is_one_line && self.has_only_enclosing_quotes(&input[..length], count)) {
             self.check_quotes(&input[..length])?;
         }
         self.count = count;
         Ok(length)
     }
 
-    /// Returns `true` if a row is one line, and each quote that was removed began or ended one of its `count` fields.
-    /// This spares most quoted rows a second pass, which takes a fifth of their time.
+    /// Returns `true` if each quote that was removed from a row began or ended one of its `count` fields. This spares
+    /// most quoted rows a second pass, which takes a quarter of their time.
     #[inline]
     fn has_only_enclosing_quotes(&self, row: &[u8], count: usize) -> bool {
         let (mut at, mut start) = (0, 0);
@@ -101,7 +103,7 @@ impl Fields {
             }
             (at, start) = (at + 1 + usize::from(is_quoted), end);
         }
-        at == row.len() && line_length(row) == row.len()
+        at == row.len()
     }
 
     /// Refuses a row of several lines, and text after a closing quote.
