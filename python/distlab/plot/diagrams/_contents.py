@@ -42,7 +42,9 @@ class TraceWords:
         """Return a distinct name for each kind of message. Kinds that share a name have themselves in parentheses."""
         rows, names = self._rows, defaultdict[str, set[str]](set)
         sent, labels = np.flatnonzero(rows.kind.among("send", "duplicate")), rows.label.words
-        for pair in np.unique(rows.node[sent] * len(labels) + rows.label.codes[sent].astype(np.int64)).tolist():
+        pairs = rows.node[sent] * len(labels) + rows.label.codes[sent].astype(np.int64)
+        is_dense = 0 <= pairs.min(initial=0) <= pairs.max(initial=0) < len(pairs)  # then counting spares a sort
+        for pair in (np.flatnonzero(np.bincount(pairs)) if is_dense else np.unique(pairs)).tolist():
             node, kind = pair // len(labels), str(labels[pair % len(labels)])
             names[kind].add(self._vocabulary.message(rows.name(node), kind, None).name)
         joined = {kind: " or ".join(sorted(names[kind])) for kind in names}

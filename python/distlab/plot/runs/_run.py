@@ -9,12 +9,11 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ... import units
 from ...cluster.interface import COMMON_ROLES
 from ...cluster.timeline import CHANGES, Timeline, timeline_of
-from ..common._records import LEADERSHIP, NO_NODE, UP, FaultInterval, Trace, column, columns_of
+from ..common._records import LEADERSHIP, UP, FaultInterval, TextColumn, Trace, column, columns_of
 from ..common._style import duration
 from ._connectivity import LINK_FAULTS, LinkFault, Split, listed, splits
 
@@ -163,15 +162,15 @@ class _Rows:
         roles = {*COMMON_ROLES, *self.class_roles, *timeline.get("declared_roles", ())}
         count = len(column(columns, "time"))
         covered = timeline["row"][0] - dropped if len(timeline.get("row", ())) else count
-        is_early = np.arange(count) < covered
-        kept = _among(columns, "kind", ("crash", "pause", "resume", "fault", *UP)) & is_early
-        kept |= _among(columns, "kind", ("note",)) & _among(columns, "label", roles)
+        kinds, labels = (TextColumn.of(column(columns, it), column(columns, f"{it}s", ())) for it in ("kind", "label"))
+        early = np.flatnonzero(kinds.among("crash", "pause", "resume", "fault", *UP)[: max(covered, 0)])
+        notes = np.flatnonzero(kinds.among("note"))
+        kept = np.union1d(early, notes[TextColumn(labels.codes[notes], labels.words).among(*roles)])
         picked = {it: np.asarray(column(columns, it))[kept] for it in ("time", "kind", "node", "peer", "id", "label")}
-        node = np.asarray(columns["node"], dtype=np.int64)
-        highest = int(node[node != NO_NODE].max(initial=-1))
-        self.names = [str(it) for it in column(columns, "names", [f"n{i}" for i in range(highest + 1)])]
+        names = columns.get("names")
+        self.names = [str(it) for it in (Trace.of(columns).names if names is None else names)]
         self.rows = Trace.of({**columns, **picked, "names": self.names})
-        self.numbers: list[int] = (np.flatnonzero(kept) + dropped).tolist()
+        self.numbers: list[int] = (kept + dropped).tolist()
         self.covered = covered + dropped
         self.is_truncated = bool(dropped) if covered > 0 or not timeline else bool(timeline["dropped"])
         self.reporting = set(timeline["node"][timeline["role"] > 0].tolist()) if timeline else set()
@@ -220,14 +219,6 @@ class _Rows:
                 yield number, _Event(time, "role", fields | {"role": label, "term": int(rows.id[at])})
             elif kind not in ("fault", "note") and fields:
                 yield number, _Event(time, "start" if kind in UP else kind, fields)
-
-
-def _among(columns: Mapping[str, Any], name: str, words: Collection[str]) -> NDArray[np.bool_]:
-    """Return a mask of the rows whose column ``name``, which holds text or codes, is one of ``words``."""
-    values = np.asarray(column(columns, name))
-    if values.dtype.kind in "UO":
-        return np.isin(values, list(words))
-    return np.isin(values, [code for code, it in enumerate(column(columns, f"{name}s", ())) if it in words])
 
 
 @dataclass

@@ -41,17 +41,22 @@ pub fn trace<'py>(
     let start = usize::try_from(start).unwrap_or_else(|_| trace.rows().len().saturating_add_signed(start));
     room::require(size_of::<Row>() * trace.rows().len().saturating_sub(start), "reading the trace")?;
     let columns = PyDict::new(py);
-    let rows = || trace.rows().skip(start);
-    fn column<'a, T>(rows: impl Iterator<Item = &'a Row>, of: impl Fn(&Row) -> T) -> Vec<T> {
-        rows.map(of).collect()
+    // One pass fills all columns, since a long trace is far larger than the processor's caches.
+    let count = trace.rows().len().saturating_sub(start);
+    let (mut time, mut kind, mut label) = (vec![0; count], vec![0; count], vec![0; count]);
+    let (mut node, mut peer) = (vec![0; count], vec![0; count]);
+    let (mut id, mut cause) = (vec![0; count], vec![0; count]);
+    for (at, row) in trace.rows().skip(start).enumerate() {
+        (time[at], kind[at], label[at]) = (row.time as i64, row.kind as u8, row.label);
+        (node[at], peer[at], id[at], cause[at]) = (index(row.node), index(row.peer), row.id, row.cause);
     }
-    columns.set_item("time_ns", PyArray1::from_vec(py, column(rows(), |it| it.time as i64)))?;
-    columns.set_item("kind", PyArray1::from_vec(py, column(rows(), |it| it.kind as u8)))?;
-    columns.set_item("node", PyArray1::from_vec(py, column(rows(), |it| index(it.node))))?;
-    columns.set_item("peer", PyArray1::from_vec(py, column(rows(), |it| index(it.peer))))?;
-    columns.set_item("label", PyArray1::from_vec(py, column(rows(), |it| it.label)))?;
-    columns.set_item("id", PyArray1::from_vec(py, column(rows(), |it| it.id)))?;
-    columns.set_item("cause", PyArray1::from_vec(py, column(rows(), |it| it.cause)))?;
+    columns.set_item("time_ns", PyArray1::from_vec(py, time))?;
+    columns.set_item("kind", PyArray1::from_vec(py, kind))?;
+    columns.set_item("node", PyArray1::from_vec(py, node))?;
+    columns.set_item("peer", PyArray1::from_vec(py, peer))?;
+    columns.set_item("label", PyArray1::from_vec(py, label))?;
+    columns.set_item("id", PyArray1::from_vec(py, id))?;
+    columns.set_item("cause", PyArray1::from_vec(py, cause))?;
     columns.set_item("kinds", RowKind::NAMES.to_vec())?;
     columns.set_item("labels", trace.labels().iter().map(|it| &**it).collect::<Vec<_>>())?;
     columns.set_item("nodes", PyList::new(py, names.all())?)?;
