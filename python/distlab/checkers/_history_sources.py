@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import pickle
 import unicodedata
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -402,3 +403,12 @@ def of_events(events: Iterable[Any]) -> list[dict[str, Any]]:
             case _:
                 raise HistoryError(f"event {position}", event, shape)
     return rows
+
+
+def importable(spec: str | type | None) -> str | type | None:
+    """Return ``spec``, or None if it is a class that cannot be pickled."""
+    try:
+        pickle.dumps(spec)
+    except (pickle.PicklingError, AttributeError, TypeError):
+        return None
+    return spec

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, repeat
 from pathlib import Path
@@ -762,7 +761,7 @@ class History(Savable, WarningScope):
     def _parts(self) -> dict[str, Any]:
         named = (*COLUMNS, *ORDER, *EXACT, "past", "stamp", "word")
         columns = {name: self.columns[name] for name in named if name in self.columns}
-        facts = self._facts._replace(spec=_importable(self.spec))._asdict()
+        facts = self._facts._replace(spec=sources.importable(self.spec))._asdict()
         typed = {"schedule": self._schedule, "untimed": self._untimed, "headings": self._headings}
         return {"columns": columns, "questions": self._questions, "requested": self._requested, **typed, **facts}
 
@@ -988,15 +987,3 @@ class History(Savable, WarningScope):
         ]
         more = f"<p>... and {len(self) - 20} more</p>" if len(self) > 20 else ""
         return table(Operation._fields, rows, repr(self)) + more
-
-
-# --- rows and columns -------------------------------------------------------------------------------------
-
-
-def _importable(spec: str | type | None) -> str | type | None:
-    """Return ``spec``, or None if it is a class that cannot be pickled."""
-    try:
-        pickle.dumps(spec)
-    except (pickle.PicklingError, AttributeError, TypeError):
-        return None
-    return spec
