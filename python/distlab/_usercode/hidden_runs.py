@@ -10,13 +10,22 @@ import os
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from contextlib import (
+    AbstractContextManager,
+    ExitStack,
+    contextmanager,
+    nullcontext,
+    redirect_stderr,
+    redirect_stdout,
+    suppress,
+)
 from enum import Enum, auto
+from io import StringIO
 from typing import Any
 
 from ..errors._warn import is_in_call
 
-__all__ = ["RunLog", "Skip", "current_log", "hidden_runs", "logging_runs", "shown_run"]
+__all__ = ["RunLog", "Skip", "current_log", "hidden_runs", "logging_runs", "shown_run", "without_output"]
 
 
 class Skip(Enum):
@@ -135,3 +144,10 @@ def hidden_runs(cluster: Any = None, strategy: str = "") -> Iterator[None]:
 def shown_run() -> AbstractContextManager[None]:
     """Mark the run that a failure shows, in which breakpoints stop."""
     return nullcontext() if (log := current_log()) is None else log.skipping(Skip.NONE)
+
+
+@contextmanager
+def without_output() -> Iterator[None]:
+    """Discard the output of a repeated run, which the original has already shown."""
+    with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
+        yield

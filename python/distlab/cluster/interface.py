@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from .._core import World
     from ..checkers.history import History
     from ..checkers.records import Trace
+    from ..experiments.swarms.harness import Harness
     from .base import Cluster
     from .faults.groups import FaultGroup
     from .faults.plan import Plan
@@ -277,6 +278,13 @@ class ClusterInterface(ReaderInterface):
 
     _swarm: SwarmState  # shared by a system and its parts
     _monitored: Mapping[str, Predicate] = {}  # the predicates that are checked after every step; never changed in place
+
+    @property
+    def _harness(self) -> Harness:
+        """The object that chooses the strategies of its fault runs, and tells their stories."""
+        from ..experiments.swarms.harness import Harness
+
+        return Harness(cast("Cluster", self))
 
     def _named_parts(self) -> dict[str, Cluster]:
         """Return the parts, whose own guarantees a fault run checks too."""

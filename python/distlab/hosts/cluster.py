@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from numbers import Integral
 from pathlib import Path
-from typing import Any, NoReturn, Self, Unpack, cast
+from typing import TYPE_CHECKING, Any, NoReturn, Self, Unpack, cast
 
 from .. import units
 from .._core import Kernel, World
@@ -56,6 +56,9 @@ from .scheduler.process import between_turns
 from .scheduler.resolver import dotted
 from .serving import split_request
 from .stacks import stacks_text
+
+if TYPE_CHECKING:
+    from .swarms.harness import HostHarness
 
 __all__ = ["Hosts"]
 
@@ -624,6 +627,12 @@ class Hosts(Cluster):
         self._trace_lapses, self._trace_mark = {}, None
         if (made := self._journal.made) is not None:
             self._journal.made = made[0], {**made[1], "trace": level}
+
+    @property
+    def _harness(self) -> HostHarness:
+        from .swarms.harness import HostHarness  # a run without faults does not wait for this import
+
+        return HostHarness(self)
 
     def _searching(self, search: CrashSearch, plan: Plan) -> AbstractContextManager[None]:
         """Draw crash points during the block, and add them to the plan."""

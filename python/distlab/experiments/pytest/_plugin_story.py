@@ -16,7 +16,6 @@ from ..._usercode.tracebacks import frames_of, headline, stack_lines
 from ...cluster.faults.watching import watching
 from ...errors import NoVerdict
 from ...errors._warn import Place, warn
-from ..stories.host_reports import is_hosts, steps_first
 from ._plugin_seeds import name_from
 from ._shown_run import can_repeat, repeat, show, watcher_of
 from .artifacts import save_artifacts
@@ -88,8 +87,7 @@ class Explanation:
         if self.is_done or log.skip is Skip.RERUN or log.is_debugged:
             return
         cluster = log.endured[1] if is_endured and log.endured else None
-        # Programs often share objects with their test, so hosts are better shrunk by running all of it again.
-        needs_test = self.can_rerun and cluster is not None and is_hosts(cluster) and not log.is_on_copy
+        needs_test = self.can_rerun and cluster is not None and cluster._harness.shares_objects and not log.is_on_copy
         if asserted or (cluster is not None and can_repeat(cluster, error) and not needs_test):
             if hasattr(item.ihook, "pytest_timeout_cancel_timer"):
                 item.ihook.pytest_timeout_cancel_timer(item=item)
@@ -98,7 +96,7 @@ class Explanation:
             return
         assert log.told is not None
         raised, failure, story = log.told
-        text = steps_first(story)
+        text = [story.title, *story._lines(steps_first=True)]  # long stacks would push the steps off the screen
         has_steps, self.is_done = vars(raised)["_distlab_has_story"], True
         if asserted:
             text += stack_lines(frames_of(raised))

@@ -6,13 +6,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, cast
 
-from ..._usercode.hidden_runs import RunLog, Skip, hidden_runs
+from ..._usercode.hidden_runs import RunLog, Skip, hidden_runs, without_output
 from ..._usercode.watchdog import was_stopped
 from ...cluster.faults.plan import _ns
 from ...cluster.faults.watching import Watcher
 from ...cluster.replay.repeating import repetition
 from ...errors import BudgetExceeded, ConsistencyViolation
-from ..stories.host_reports import without_output
 from ..swarms.failure import Failure, failure_of
 from ..swarms.fault_run import violated
 from ..swarms.run import Outcome, Run

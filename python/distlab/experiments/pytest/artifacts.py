@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from ..._compat._saved import write_whole, written
+from ..._usercode.hidden_runs import without_output
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import Gap
 from ...cluster.faults.watching import watching
@@ -24,7 +25,6 @@ from ...cluster.replay.repeating import TRACE_LEVEL, repetition
 from ...cluster.replay.source import refusal
 from ...errors import PropertyViolation
 from ..excerpt import Excerpt, excerpt_of
-from ..stories.host_reports import without_output
 
 if TYPE_CHECKING:
     from ...cluster import Cluster

@@ -182,8 +182,8 @@ class _Outage:
         outage = f"no {kind}request of {name} succeeded after the repair"
         remedy = f"set Tolerance(serves_again=[{name!r}])" * (not is_named)
         is_stated = is_named and not kind and len(failed) >= MIN_SUCCESSES
-        is_hosts = cluster._traits.forks_by_replay  # there, an instant "info" is an exception of the client
-        is_refused = all(op.is_refused or (op.is_instant and not is_hosts) for op in failed[:MIN_SUCCESSES])
+        is_raised = cluster._traits.forks_by_replay  # on hosts, an instant "info" is an exception of the client
+        is_refused = all(op.is_refused or (op.is_instant and not is_raised) for op in failed[:MIN_SUCCESSES])
         if not (is_stated or _is_proven(node, failed, control, MIN_SUCCESSES)):
             if failed and len(failed) == len(sent):
                 cause = "; some fail without faults too, as if a timeout is too short" * _is_flaky(node, control)

@@ -9,8 +9,8 @@ from typing import Any
 
 from ..._parallel._reachable import Snapshot
 from ..._parallel._workers import Declined
+from ..._usercode.hidden_runs import without_output
 from ...cluster import Cluster
-from ..stories.host_reports import without_output
 
 __all__ = ["SideEffects", "silently"]
 

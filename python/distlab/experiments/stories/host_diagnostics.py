@@ -18,6 +18,7 @@ from ..._usercode.tracebacks import (
 )
 from ...cluster.faults.plan import Plan, _describe
 from ...errors import ConsistencyViolation
+from ...hosts.stacks import stacks_text
 from .host_logs import Entry, entries_of, last_lines
 
 if TYPE_CHECKING:
@@ -72,8 +73,6 @@ def diagnostics(
 
 def _stacks(site: Site, error: BaseException | None) -> Iterator[Section]:
     """Yield the places at which the hosts wait, unless the failure is a wrong result or code is merely idle."""
-    from ...hosts.stacks import stacks_text  # swarms of other clusters do not wait for this import
-
     if isinstance(error, ConsistencyViolation):
         return
     text = stacks_text(site.hosts.values(), is_brief=True)

@@ -1,79 +1,81 @@
-"""Explains a failure of hosts outside of a swarm: in the exception of ``endure``, and in the report of a test."""
+"""Explains a failure of hosts: in the story of a swarm, the exception of ``endure``, and the report of a test."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
-from io import StringIO
-from typing import TYPE_CHECKING, TypeGuard, cast
+from typing import TYPE_CHECKING, cast
 
-from ...checkers.story import Story
-from ...cluster import Cluster
+from ... import units
+from ..._usercode.hidden_runs import without_output
+from ...checkers.story import Story, with_none
 from ...cluster.faults.plan import _ns
 from ...errors import ConsistencyViolation, DistlabError
+from ..excerpt import Excerpt, excerpt_of
+from ..swarms.failure import Failure
+from ..swarms.fault_run import violated
 from .host_steps import HostObserver
 from .host_story import host_story
 
 if TYPE_CHECKING:
     from ...hosts.cluster import Hosts
 
-__all__ = ["FOUND_BY", "explaining", "report_lines", "without_output"]
-
-FOUND_BY = "Found by the strategy"
-"""The beginning of the story in the exception of a swarm."""
+__all__ = ["explaining", "report_lines", "story_of_hosts"]
 
 MAX_EVENTS = 200_000
 """The length of the longest run of a test that is repeated for its story."""
 
 
-def is_hosts(cluster: Cluster) -> TypeGuard[Hosts]:
-    """Return whether the nodes of a cluster are hosts, without the cost of importing that class."""
-    return cluster._traits.forks_by_replay
-
-
 @contextmanager
-def without_output() -> Iterator[None]:
-    """Discard the output of a repeated run, which the original has already shown."""
-    with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
-        yield
-
-
-@contextmanager
-def explaining(cluster: Cluster) -> Iterator[None]:
+def explaining(hosts: Hosts) -> Iterator[None]:
     """Add the story of hosts to the exception of a run, as a note.
 
     It has no packets: they need a second run, which would repeat the programs' effects on the caller's objects.
     """
-    events = cluster._view.event_count
+    events = hosts._view.event_count
     try:
         yield
     except Exception as error:
         with suppress(DistlabError):  # the simulator has halted
-            has_run = cluster._view.event_count > events
-            if has_run and is_hosts(cluster) and (lines := _recorded_story(cluster, error)._lines()):
+            has_run = hosts._view.event_count > events
+            if has_run and (lines := _recorded_story(hosts, error)._lines()):
                 error.add_note("\n".join(lines))
         raise
 
 
-def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, may_repeat: bool) -> list[str]:
-    """Return the stories of the hosts of a failed test, unless its exception is a swarm's and has its own."""
-    lines: list[str] = []
-    if getattr(error, "_distlab_has_story", False):
-        return lines
-    for hosts in filter(is_hosts, clusters):
-        try:
-            story = _observed_story(hosts, error) if may_repeat and hosts._view.event_count <= MAX_EVENTS else None
-            if text := (_recorded_story(hosts, error) if story is None else story)._lines(steps_first=True):
-                lines += [f"story of the hosts with seed {hosts.seed}:", *text, ""]
-        except Exception as problem:  # it must not hide the test's failure
-            lines.append(f"no story of the hosts: {type(problem).__name__}: {problem}")
-    return lines
+def report_lines(hosts: Hosts, error: BaseException | None, *, may_repeat: bool) -> list[str]:
+    """Return the story of the hosts of a failed test."""
+    try:
+        story = _observed_story(hosts, error) if may_repeat and hosts._view.event_count <= MAX_EVENTS else None
+        text = (_recorded_story(hosts, error) if story is None else story)._lines(steps_first=True)
+    except Exception as problem:  # it must not hide the test's failure
+        return [f"no story of the hosts: {type(problem).__name__}: {problem}"]
+    return [f"story of the hosts with seed {hosts.seed}:", *text, ""] if text else []
 
 
-def steps_first(story: Story) -> list[str]:
-    """Return the lines of a story for the top of a report, where long stacks would push its steps off the screen."""
-    return [story.title, *story._lines(steps_first=True)]
+def story_of_hosts(failure: Failure, hosts: Hosts, max_steps: int | None, remark: str) -> tuple[Story, Excerpt | None]:
+    """Repeat a failed run on new hosts, and observe all of it. Return its story and its excerpt."""
+    title, end_ns = failure._headline, _ns(failure.time)
+    hosts._swarm.after_step = observer = HostObserver(hosts._driver, hosts._site, end_ns)
+    outcome = failure.run(failure.seed, hosts, failure.plan)
+    if outcome.error is None or violated(outcome.error) != failure.broken:
+        return Story(title, (), (), remark=failure._not_repeated()), None
+    if _ns(outcome.time) != end_ns:
+        return Story(title, (), (), remark=failure._not_repeated("failed again at another time")), None
+    with suppress(DistlabError):
+        observer()  # a step that raises an exception has not been observed
+    story = host_story(
+        hosts,
+        failure.plan,
+        outcome.error,
+        end_ns,
+        observer=observer,
+        has_culprit=outcome.is_single_step,
+        max_steps=max_steps,
+    )
+    story = replace(story, title=title if story.verdict is None else with_none(title), remark=remark)
+    return story, excerpt_of(hosts, outcome.error, story.title).of_story(story, units.seconds(end_ns))
 
 
 def _end_ns(hosts: Hosts, error: BaseException | None) -> int:

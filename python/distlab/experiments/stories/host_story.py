@@ -13,14 +13,13 @@ from typing import TYPE_CHECKING
 
 from ..._usercode.tracebacks import headline, signature
 from ...checkers.story import Story
-from ...checkers.verdict import Verdict
 from ...cluster.faults.plan import Plan, _describe, _ns
-from ...cluster.run_view import RunView
 from ...errors import ConsistencyViolation
 from .host_crashes import crash_steps
 from .host_diagnostics import diagnostics, host_of
 from .host_steps import HostObserver, recorded_steps
 from .story_steps import Step, numbered
+from .suspects import suspect_ops
 
 if TYPE_CHECKING:
     from ...hosts.cluster import Hosts
@@ -30,8 +29,8 @@ __all__ = ["host_story"]
 MAX_STEPS, LAST_STEPS = 30, 8
 """The default length of a story, and the number of steps that it has only for being the last ones."""
 
-MAX_FAULTS, MAX_EXCEPTIONS, MAX_REQUESTS, MAX_ROLES = 10, 4, 5, 4
-"""The numbers of faults, exceptions, requests and changes of role that take precedence over the last steps."""
+MAX_FAULTS, MAX_EXCEPTIONS, MAX_ROLES = 10, 4, 4
+"""The numbers of faults, exceptions and changes of role that take precedence over the last steps."""
 
 MAX_DEPTH, MAX_EFFECTS = 5, 3
 """The length of the chains of causes and effects that are followed, and the number of effects of each step."""
@@ -65,7 +64,7 @@ def host_story(
     culprit = next(candidates, None) if has_culprit else None
     steps = _without_noise(steps, culprit)
     last = steps[::-1][: max_steps or (LAST_STEPS if verdict is None else 1)]
-    ranked = dict.fromkeys([*_by_importance(steps, culprit, _suspect_ops(view, verdict, end_ns)), *last])
+    ranked = dict.fromkeys([*_by_importance(steps, culprit, suspect_ops(view, verdict, end_ns)), *last])
     story = _with_gaps(view.names, steps, set(islice(ranked, max_steps or MAX_STEPS)), culprit)
     return replace(story, verdict=verdict, diagnostics=diagnostics(site, plan, error, end_ns, times_ns))
 
@@ -105,18 +104,6 @@ def _without_noise(steps: list[Step], culprit: Step | None) -> list[Step]:
         if is_event or step in needed or step.changes or step.replies or step.label in ("data", "datagram", "refusal"):
             needed |= {step, step.sent_in}
     return [step for step in steps if step in needed]
-
-
-def _suspect_ops(view: RunView, verdict: Verdict | None, end_ns: int) -> list[int]:
-    """Return the ids of a verdict's offending operations, or else that of the first request after the last success."""
-    ops = [op for op in view.operations() if op["called_ns"] <= end_ns]
-    if verdict is None:
-        served = max((op["id"] for op in ops if op["outcome"] == "ok"), default=-1)
-        return [op["id"] for op in ops if op["id"] > served][:1]
-    records = (verdict.history[row] for row in (*verdict.culprits[:MAX_REQUESTS], *verdict.rows[-MAX_REQUESTS:]))
-    # After an unknown outcome, the history continues with a new process, such as c0/1.
-    offending = {(str(record.process).partition("/")[0], _ns(record.invoked)) for record in records}
-    return [op["id"] for op in ops if (op["node"], op["called_ns"]) in offending]
 
 
 def _by_importance(steps: list[Step], culprit: Step | None, ops: list[int]) -> Iterator[Step]:

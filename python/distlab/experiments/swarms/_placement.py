@@ -52,14 +52,14 @@ class Placement:
         self._search, self._runner = search, runner
         self._worker_events = WORKER_EVENTS * (FIRST_FAILURE_FACTOR if may_end_early else 1)
         self._began, self._runs, self._events = time.monotonic(), 0, 0
-        self._is_hosts, self._cores = False, cores()
+        self._forks_by_replay, self._cores = False, cores()
         self._reason = ""
         self._fingerprints: list[tuple[int, int]] = []  # that of the latest run on this thread
 
     @property
     def one_core_reason(self) -> str:
         """The reason why workers could not be used. It is empty for a swarm that is small and quick."""
-        is_slow = not self._is_hosts and time.monotonic() - self._began > 2 * WORKER_SECONDS
+        is_slow = not self._forks_by_replay and time.monotonic() - self._began > 2 * WORKER_SECONDS
         return self._reason if self._events >= WORKER_EVENTS or is_slow else ""
 
     def tallies(self) -> Generator[Tally, None, None]:
@@ -79,7 +79,7 @@ class Placement:
         now = time.monotonic()
         if len(self._runner.remaining) <= 2 * self._runs or self._runner.deadline - now < now - self._began:
             return False
-        has_events = CAN_FORK and not self._is_hosts and self._events >= self._worker_events
+        has_events = CAN_FORK and not self._forks_by_replay and self._events >= self._worker_events
         return (has_events or now - self._began > WORKER_SECONDS) and self._cores > 1
 
     def _here(self, until: Callable[[], bool]) -> Iterator[Tally]:
@@ -90,7 +90,7 @@ class Placement:
                 runner.put_back(runs)
                 yield from _InThreads(search, runner, cluster, chosen).tallies()
                 return
-            self._is_hosts, self._fingerprints = cluster._traits.forks_by_replay, list(tally.fingerprints)
+            self._forks_by_replay, self._fingerprints = cluster._traits.forks_by_replay, list(tally.fingerprints)
             self._runs += 1
             self._events += SETUP_EVENTS + tally.evidence.events
             yield tally
@@ -99,7 +99,7 @@ class Placement:
 
     def _snapshot(self) -> Snapshot | None:
         """Return the state that runs must not change. Hosts use workers whenever the hash seed is fixed."""
-        if self._is_hosts:
+        if self._forks_by_replay:
             if _hash_seed.fixed() is None:
                 raise Declined("hosts need PYTHONHASHSEED to be set, also with an executor")
             return None

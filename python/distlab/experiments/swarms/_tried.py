@@ -4,29 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...cluster import Cluster
 from ...cluster.faults.groups import only_on_request, present_groups
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.tolerance import CRASHES
-from ...cluster.faults.variations import (
-    OF_DISKS,
-    PARTIAL_SENDS,
-    PARTIAL_WRITES,
-    allowed_variations,
-)
-from ..services.blind_spots import foreign_files, unwatched_invariants
+from ..services.blind_spots import unwatched_invariants
 from ..services.doubts import Doubts, unchecked_guarantee
-from ..services.lasting_crashes import is_undecided
-from ..stories.host_reports import is_hosts
 from ._lines import Lines, merged
 from ._own_hazards import OwnHazard, own_hazards
-from .outages import outages_of
-
-if TYPE_CHECKING:
-    from ...hosts.cluster import Hosts
 
 DOWN = frozenset((*CRASHES, "wipe", "pause"))
 """The hazards that ``most_down`` limits."""
@@ -62,7 +50,7 @@ class Tried:
         self.failed: set[str] = set()
         self.link_ends = self.longest_ns = 0  # the most of any run
         self.run_lengths = Counter[int]()  # the number of runs by the time of their repair, in nanoseconds
-        self.is_users = self.is_hosts = False
+        self.is_users = self.of_hosts = False
         self.may_fail = False  # whether the budgets of some run let any node be down
         self.outage_seconds: dict[tuple[str, bool], float] = {}  # the longest, by host and whether it stalled updates
         self.file_operations: dict[str, bool] = {}  # whether a crash has preceded each kind
@@ -86,7 +74,7 @@ class Tried:
         if (activity := cluster._driver.take_activity()) is None:
             return None
         tried, objects, tolerance = cls(), cluster._view.python_nodes(), cluster.tolerance
-        tried.lines, tried.is_users, tried.is_hosts = lines, bool(objects), cluster._traits.forks_by_replay
+        tried.lines, tried.is_users = lines, bool(objects)
         tried.nodes, tried.failed = dict.fromkeys(cluster.nodes), activity["failed"]
         tried.link_ends = len(cluster._link_ends())
         tried._add_timers(cluster, activity["timers"], strategy, objects)
@@ -99,14 +87,7 @@ class Tried:
                 tried.hit_roles.add(role)
             else:
                 tried.missed_roles[role] = tried.missed_roles.get(role, 0) + 1
-        if is_hosts(cluster):
-            tried._add_hosts(cluster, plan)
-        elif objects:
-            allowed = allowed_variations(tolerance, (*OF_DISKS, PARTIAL_SENDS))
-            allowed += [PARTIAL_WRITES] * (PARTIAL_SENDS in allowed)  # it splits writes too
-            tried.excluded_variations = {*OF_DISKS, PARTIAL_SENDS}.difference(allowed)
-            crashed = tried.failed.intersection(objects)
-            tried.may_stay_down = crashed if is_undecided(cluster) and metrics["calls"] else set()
+        cluster._harness.add_to(tried, plan, metrics)
         tried.struck = _struck(cluster, activity["struck"], strategy, metrics)
         if any(isinstance(hazard, Hazard) for hazard in tolerance.hazards):
             for own, has_targets, has_struck in own_hazards(cluster, plan, tried.struck, activity):
@@ -124,27 +105,8 @@ class Tried:
             self.timers[kind] = -1 if has_fired else min(length, self.timers.get(kind, length))
             if built_in is None:
                 self.lengths[kind] = min(length, self.lengths.get(kind, length))
-                _add_largest(self.longest, {kind: longest * (strategy != "untimed")})
-                _add_largest(self.longest_fired, {kind: longest_fired})
-
-    def _add_hosts(self, hosts: Hosts, plan: Plan | None) -> None:
-        self.file_systems = {hosts._site.file_system}
-        self.unswitched_packages = set(hosts._site.unswitched_packages)
-        for name in self.failed.intersection(hosts.nodes):
-            disk = hosts._site.hosts[name].disk
-            self.foreign_files |= foreign_files(hosts, name)
-            if disk.native.first_operation() == 0:
-                self.early_writers.add(name)
-            self.has_files |= disk.exists
-            self.has_written |= disk.has_operations
-            self.has_writing_commands |= disk.has_operations and name in hosts._site.machines()
-            self.has_lost |= any(lost for _, lost in disk.losses)
-            _add_largest(self.file_operations, disk.native.watched_operations())
-        if len(servers := [name for name in hosts.nodes if hosts._site.hosts[name].program is not None]) > 1:
-            self.outage_seconds = {(name, False): 0.0 for name in servers}
-            for name, seconds, is_stalled in outages_of(hosts, plan or Plan()):
-                if name in servers or name in self.hit_roles:
-                    _add_largest(self.outage_seconds, {(name, False): seconds, (name, is_stalled): seconds})
+                add_largest(self.longest, {kind: longest * (strategy != "untimed")})
+                add_largest(self.longest_fired, {kind: longest_fired})
 
     def add_doubts(self, cluster: Cluster, seed: int, doubts: Doubts, within: Sequence[str] | None) -> None:
         """Include the inconclusive checks of a run, and the guarantees that some run should check."""
@@ -161,8 +123,8 @@ class Tried:
         for shortest, more in (self.timers, later.timers), (self.lengths, later.lengths):
             for kind, length in more.items():
                 shortest[kind] = min(length, shortest.get(kind, length))
-        _add_largest(self.longest, later.longest)
-        _add_largest(self.longest_fired, later.longest_fired)
+        add_largest(self.longest, later.longest)
+        add_largest(self.longest_fired, later.longest_fired)
         self.may_stay_down |= later.may_stay_down
         self.kept_down |= later.kept_down
         self.has_deferred_crashes |= later.has_deferred_crashes
@@ -172,9 +134,9 @@ class Tried:
             self.missed_roles[role] = self.missed_roles.get(role, 0) + count
         self.lines = merged(self.lines, later.lines)
         self.hazards |= later.hazards
-        _add_largest(self.own_hazards, later.own_hazards)
-        _add_largest(self.has_targets, later.has_targets)
-        _add_largest(self.checked, later.checked)
+        add_largest(self.own_hazards, later.own_hazards)
+        add_largest(self.has_targets, later.has_targets)
+        add_largest(self.checked, later.checked)
         self.outages = later.outages | self.outages
         self.refusals.update(later.refusals)
         self.vacuous = later.vacuous and self.vacuous
@@ -187,10 +149,10 @@ class Tried:
         self.may_fail |= later.may_fail
         self.is_users |= later.is_users
         self.excluded_variations |= later.excluded_variations
-        self.is_hosts |= later.is_hosts
-        if later.is_hosts:
-            _add_largest(self.outage_seconds, later.outage_seconds)
-            _add_largest(self.file_operations, later.file_operations)
+        self.of_hosts |= later.of_hosts
+        if later.of_hosts:
+            add_largest(self.outage_seconds, later.outage_seconds)
+            add_largest(self.file_operations, later.file_operations)
             self.has_files |= later.has_files
             self.has_written |= later.has_written
             self.has_lost |= later.has_lost
@@ -201,14 +163,15 @@ class Tried:
             self.unswitched_packages |= later.unswitched_packages
 
 
-def _add_largest(largest: dict[Any, Any], later: Mapping[Any, Any]) -> None:
+def add_largest(largest: dict[Any, Any], later: Mapping[Any, Any]) -> None:
+    """Keep the larger value for each key."""
     for key, value in later.items():
         largest[key] = max(value, largest.get(key, value))
 
 
 def _struck(cluster: Cluster, faults: list[tuple[str, int]], strategy: str, metrics: Mapping[str, Any]) -> set[str]:
     """Return the hazards that struck in a run. An adversary disturbs messages and clocks without injecting a fault."""
-    if strategy not in PLANNED and not cluster._traits.forks_by_replay:
+    if strategy not in PLANNED and cluster._harness.has_adversary:
         effects = {"lossy": metrics["lost"], "duplicates": metrics["duplicated"]}
         effects["delay"] = metrics["delivered"] and cluster._driver.can_schedule_messages
         if strategy == "untimed":  # it stops the clocks, and advances one to fire a timer

@@ -11,7 +11,6 @@ import numpy as np
 
 from ..._compat._saved import Savable
 from ...cluster import Cluster
-from ..stories.host_reports import is_hosts
 
 __all__ = ["Evidence", "Repeats"]
 
@@ -40,8 +39,8 @@ class Expectations(NamedTuple):
         has_load = tolerance.load is not None or front.tolerance.load is not None
         takes_requests = has_load or bool(tolerance.consistent or cluster._callable_nodes())
         has_property = bool(cluster._monitored or tolerance.alike or tolerance.idle) or not is_all_python
-        if is_hosts(cluster) and not (has_property or takes_requests):
-            has_property = cluster._site.has_assertions()
+        if not (has_property or takes_requests):
+            has_property = cluster._harness.has_assertions()
         for_faults = "set cluster.tolerance = dl.Tolerance(hazards=...)"
         if tolerance.hazards:
             is_barred = tolerance.most_down == 0

@@ -17,8 +17,8 @@ from ..._compat._saved import Savable
 from ..._parallel._progress import progress_bar
 from ..._support._expect import FLAG, expect
 from ..._usercode.changes import Versions, changed_since
-from ..._usercode.hidden_runs import current_log, hidden_runs, shown_run
-from ..._usercode.tracebacks import clipped, frames_of, node_notes
+from ..._usercode.hidden_runs import current_log, hidden_runs, shown_run, without_output
+from ..._usercode.tracebacks import clipped, frames_of
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import LEVELS
 from ...checkers.story import Story
@@ -31,8 +31,6 @@ from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors._warn import one_call
 from ...errors.runs import property_title
 from ...units import Duration
-from ..stories.host_diagnostics import Section, diagnostics, host_of
-from ..stories.host_reports import FOUND_BY, is_hosts, without_output
 from .fault_run import violated
 from .replay_code import replay_of
 from .run import Make, Outcome, Run, _not_pickled
@@ -44,9 +42,6 @@ if TYPE_CHECKING:
 
 
 __all__ = ["Failure", "Make", "Outcome", "Run", "failure_of"]
-
-MAX_STEPS = {True: 80, False: 15}
-"""The number of steps in the story of a shrunk failure, and in that of another."""
 
 MAX_REPLAY_STEPS = 60
 """The longest schedule whose replay is printed with a failure."""
@@ -98,7 +93,7 @@ class Failure(Savable):
     _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if it hung or ended its worker
     strategy: str = "random"
     is_shrunk: bool = field(default=False, compare=False)
-    _diagnostics: tuple[Section, ...] | None = field(default=None, repr=False, compare=False)  # set only for hosts
+    _diagnostics: tuple[tuple[str, str], ...] | None = field(default=None, repr=False, compare=False)  # only of hosts
     _evident_ns: int | None = field(default=None, repr=False, compare=False)  # from when on the caller's check fails
     _versions: Versions | None = field(default=None, repr=False, compare=False)  # of the user's code; never saved
 
@@ -189,22 +184,18 @@ class Failure(Savable):
     @one_call
     def _told(self, max_steps: int | None = None) -> tuple[Story, Excerpt | None]:
         """Return the story, and the part of its run that a sequence diagram shows; None if it was not repeated."""
-        from .storytelling import story_of, story_of_hosts  # a search does not wait for this import
-
-        count = MAX_STEPS[self.is_shrunk] if max_steps is None else units.count(max_steps, "max_steps")
+        limit = None if max_steps is None else units.count(max_steps, "max_steps")
         if self._stopped is not None or self.run.make is _not_pickled:
             remark = "The steps are not shown, since the run cannot be repeated here."
             return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ()), None
-        remark = f"{FOUND_BY} {self.strategy!r}." if self.strategy else "Found with the given plan."
-        if self._diagnostics is not None:
-            remark += "" if self.is_shrunk else " shrink() finds the faults and variations that matter."
-            limit = None if max_steps is None else count
-            with hidden_runs():
-                failed = self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time)
-                story, excerpt = story_of_hosts(*failed, limit, remark, not_repeated=self._not_repeated)
-            return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
-        with hidden_runs():
-            return story_of(self, count, remark, is_default=max_steps is None)
+        remark = f"Found by the strategy {self.strategy!r}." if self.strategy else "Found with the given plan."
+        with (
+            hidden_runs(),
+            nullcontext() if self._diagnostics is None else without_output(),  # they have the programs' output
+            repetition(lambda: self.run.cluster_for(self.seed, self.plan), traced=True) as cluster,
+        ):
+            story, excerpt = cluster._harness.story(self, limit, remark)
+        return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
 
     def _not_repeated(self, outcome: str = "did not fail again") -> str:
         """Return the remark for a repetition that had another outcome, with the likely reason."""
@@ -315,17 +306,10 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
     message = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
     if not message and (frames := frames_of(error)):  # such as a bare assert
         message = f"{clipped(frames[-1].code)} ({Path(frames[-1].file).name}, line {frames[-1].line})".lstrip()
-    notes = getattr(error, "__notes__", ())
-    replay, sections = replay_of(outcome), None
+    replay, harness = replay_of(outcome), outcome.cluster._harness
     outcome.plan._hardware = outcome.cluster._run_record().hardware
-    if is_hosts(outcome.cluster):
-        site = outcome.cluster._site
-        sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
-        if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
-            notes = [note for note in notes if note not in node_notes(error)]
-            if (place := f"on host {host!r}") not in message:
-                notes.append(place)
-    message = "; ".join([message, *notes])
+    sections = harness.diagnostics(outcome.plan, error, _ns(outcome.time))
+    message = "; ".join([message, *harness.notes(error, message)])
     if violated(error) in (
         *predicates_in(selection(outcome.run.invariants, "invariants")),
         *(outcome.run.eventually or ()),

@@ -49,7 +49,6 @@ from ..services.divergence import describe_divergence
 from ..services.doubts import Doubts
 from ..services.own_requests import declared, for_adversary
 from ..services.partial_outages import require_every_node
-from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
 from .recovery import require_own_service, require_reported, require_service
@@ -63,8 +62,8 @@ _Cluster = TypeVar("_Cluster", bound=Cluster)
 SERVED = "served despite a lasting fault"
 """The entry of the coverage that counts the runs in which ``serves_despite`` was checked."""
 
-AT_CRASH_POINT, IN_HANDLER = "host crashed at a file operation", "node crashed within a handler"
-"""The entries of the coverage that count crash points."""
+IN_HANDLER = "node crashed within a handler"
+"""The entry of the coverage that counts crash points."""
 
 _IF_CHANGED = "if a fix has removed that step, the plan tests nothing: use dl.swarm instead"
 _AS_IN_SWARM = "pass the same invariants= or eventually= as to the swarm"
@@ -172,7 +171,7 @@ def endure(
         log.search.around(log, cluster, search, drawn, doubts) if log and search else nullcontext(),
         noting_if_stale(cluster, applied.schedule if applied is given else None, vacuous),
         hidden_runs(cluster, drawn.strategy),
-        explaining(cluster),
+        cluster._harness.explaining(),
         doubts,
     ):
         adversary = drawn.adversary if applied is drawn.plan else None
@@ -218,9 +217,8 @@ def _unreached(cluster: Cluster, plan: Plan, coverage: Mapping[str, int]) -> Ite
     # A plan may be empty, or have only the requests that its failure needs: shrinking can end so.
     if plan.after_repair[0] and (gap := Evidence.of(cluster).gaps(cluster, expects_faults=False, has_check=True)):
         yield gap
-    if is_hosts(cluster):
-        for point in list(cluster._site.crash_points.waiting)[:1]:
-            yield f"the run never reached the crash point {point.fields} (try a later until=; {_IF_CHANGED})"
+    for point in cluster._harness.unreached_points()[:1]:
+        yield f"the run never reached the crash point {point} (try a later until=; {_IF_CHANGED})"
     points = [fault["crash"] for _, fault in plan if is_in_handler(fault)]
     if 2 * (missed := len(points) - coverage.get(IN_HANDLER, 0)) > len(points):  # a fix may remove some
         which = f"the crash point {points[0]}" if len(points) == 1 else f"{missed} of the {len(points)} crash points"
@@ -410,7 +408,7 @@ def _run(
     plan._begin_variations(cluster)
     if schedule is not None:
         schedule._begin(cluster)
-    if settings and not cluster._traits.forks_by_replay:
+    if settings and cluster._harness.has_adversary:
         if not has_independent_requests(cluster):
             settings["control"] = {**settings["control"], "requests": False}
         decisions = driver.begin_adversary(run, *for_adversary(cluster, settings))
@@ -440,8 +438,7 @@ def _run(
         with nullcontext() if adversary is None else _recording(cluster, decisions, points, plan, settings):
             cluster._run_with_callbacks(end, advance)
     finally:
-        if is_hosts(cluster) and (reached := cluster._site.crash_points.reached):
-            coverage[AT_CRASH_POINT] = len(reached)
+        coverage |= cluster._harness.coverage()
         with suppress(ClusterHalted):
             if count := points.count():
                 coverage[IN_HANDLER] = count
@@ -532,7 +529,6 @@ def _recording(
     cluster: Cluster, decided: Decisions | None, points: HandlerCrashes, plan: Plan, adversary: Mapping[str, Any]
 ) -> Iterator[None]:
     """Put the decisions of an adversary into a plan when the block ends. Its many steps are converted on first use."""
-    search = adversary.get("crash_points")
 
     def fill() -> None:
         if decided is not None:
@@ -543,7 +539,7 @@ def _recording(
             add_reached(plan, reached)
 
     try:
-        with cluster._searching(search, plan) if search is not None and is_hosts(cluster) else nullcontext():
+        with cluster._harness.searching(adversary, plan):
             yield
     except BaseException as error:
         with suppress(ClusterHalted):

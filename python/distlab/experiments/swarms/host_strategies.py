@@ -12,11 +12,10 @@ from ...cluster.faults.groups import STOPS, Limits, draw_plan
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan, _ns
 from ...cluster.faults.tolerance import CRASHES
-from ..stories.host_reports import is_hosts
 from .outages import OUTAGES
 from .random_plans import draw
 
-__all__ = ["CYCLE_OF_HOSTS", "crash_search", "host_obstacles", "suits", "with_few_stops"]
+__all__ = ["CYCLE_OF_HOSTS", "crash_search", "host_obstacles", "with_few_stops"]
 
 CYCLE_OF_HOSTS = (
     *("random", "triggered", "late", "dense", "triggered", "random"),
@@ -33,15 +32,6 @@ def host_obstacles(cluster: Cluster, names: Sequence[str], beyond: Sequence[str]
     if not _hazards_by_host(cluster, OUTAGES, names, ()):
         found["late"] = f"one of the hazards {', '.join(OUTAGES)} by name, and a host that it may hit"
     return found
-
-
-def suits(cluster: Cluster, strategy: str) -> bool:
-    """Return whether a default swarm spends runs on a strategy: it needs files, or a host that can take over."""
-    assert is_hosts(cluster)
-    hosts = [cluster._site.hosts[name] for name in cluster.nodes]
-    if strategy == "triggered":
-        return any(host.disk.exists for host in hosts)
-    return strategy != "late" or sum(host.program is not None for host in hosts) > 1
 
 
 def _hazards_by_host(

@@ -43,11 +43,11 @@ def with_check_in_finally(code: str) -> str:
 
 def _candidates(outcome: Outcome) -> Iterator[str]:
     record = outcome.unchecked or outcome.cluster._run_record()
-    if is_hosts := outcome.cluster._traits.forks_by_replay:
+    if needs_make := outcome.cluster._harness.shares_objects:
         with suppress(RecursionError):  # make refers to a value that contains itself
             yield _calling_make(outcome, record, Source())
     yield record.replay_then(_check_statement(outcome), outcome.run.check)
-    if is_hosts and (script := _importable_script()) is not None:
+    if needs_make and (script := _importable_script()) is not None:
         with suppress(RecursionError):
             yield _calling_make(outcome, record, Source(script))
 

@@ -47,9 +47,6 @@ SHORT_SECONDS = {"random": (1.5, 3), "dense": (1, 2), "late": (2, 6), "triggered
 SHORT_STEPS = (400, 1_400)
 """The same for ``"untimed"``, whose cost does not depend on the time."""
 
-OUTAGE_SECONDS = (22, 36, 36, 68)
-"""The lengths of the runs of ``"late"`` on hosts. Their outages outlast timeouts of 10, 15 and 30 s."""
-
 
 class TimeScales(NamedTuple):
     """The swarm's knowledge of its system. It has no timers until the first runs have shown some slow ones."""
@@ -74,8 +71,6 @@ def has_own_nodes(cluster: Cluster) -> bool:
 
 def draw_length(cluster: Cluster, strategy: str, until_ns: int, scales: TimeScales) -> Length:
     """Return the length of the run of a cluster's seed."""
-    if cluster._traits.forks_by_replay and strategy == "late" and not (scales.is_fixed or _has_own_events(cluster)):
-        return Length(cluster._view.now_ns + OUTAGE_SECONDS[(cluster.seed // 2) % len(OUTAGE_SECONDS)] * units.SECOND)
     if (scales.is_fixed and not scales.slow_timers) or not has_own_nodes(cluster):
         return Length(until_ns)
     rng = random.Random(f"length {cluster.seed}")
@@ -108,9 +103,9 @@ def _has_own_timeline(cluster: Cluster) -> bool:
     if load.keys() & {"limit", "trace", "think"} or not isinstance(load.get("rate"), int | float | None):
         return True
     has_own_rates = any(not (isinstance(hazard, str) or has_free_rate(hazard)) for hazard in cluster.tolerance.hazards)
-    return bool(_has_own_events(cluster) or cluster._view.now_ns or has_own_rates)
+    return bool(has_own_events(cluster) or cluster._view.now_ns or has_own_rates)
 
 
-def _has_own_events(cluster: Cluster) -> bool:
+def has_own_events(cluster: Cluster) -> bool:
     """Return whether the user has started a workload, or has scheduled calls or faults."""
     return bool(cluster._loaded or cluster._scheduled or any(call.faults for call in cluster._journal.calls))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
@@ -13,32 +13,33 @@ from ..._usercode.quitting import raise_if_quit
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
-from ...cluster.faults.plan import Plan, _ns
+from ...cluster.faults.plan import _ns
 from ...cluster.replay.repeating import repetition
 from ...cluster.timeline import timed_faults
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
 from ..excerpt import Excerpt, excerpt_of
 from ..stories.ending import ending, unserved_ops
-from ..stories.host_reports import is_hosts, without_output
-from ..stories.host_steps import HostObserver
-from ..stories.host_story import _suspect_ops, host_story
 from ..stories.ignored_messages import ignored_causes
 from ..stories.node_steps import NodeSteps
 from ..stories.recording import rows_of
 from ..stories.selection import Clues, carry_clock_jumps, last_steps, needed_steps, select, thread_of
 from ..stories.step_values import StepValues
 from ..stories.story_steps import Step, fault_step, numbered
+from ..stories.suspects import suspect_ops
 from ..stories.system_steps import call_steps, failed_part, is_system, part_of, stuck_part
 from .fault_run import repair_time, violated
-from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
+from .run import RECOVERY_CHECKS, Outcome, raise_if_failed
 from .shrinking import _origin_of
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
     from .failure import Failure
 
-__all__ = ["story_of", "story_of_hosts"]
+__all__ = ["story_of"]
+
+MAX_STEPS = {True: 80, False: 15}
+"""The number of steps in the story of a shrunk failure, and in that of another."""
 
 INPUTS_PER_STEP = 80
 """The number of inputs before a violation that are examined for each step that the story may have."""
@@ -53,49 +54,13 @@ MAX_FAULT_STEPS = 8
 """The most faults and repairs in such a story. More would bury the requests."""
 
 
-def story_of_hosts(
-    run: Run,
-    seed: int,
-    plan: Plan,
-    title: str,
-    broken: str,
-    end_ns: int,
-    max_steps: int | None,
-    remark: str,
-    *,
-    not_repeated: Callable[[str], str] = "The run {}: the code under test is not deterministic.".format,
-) -> tuple[Story, Excerpt | None]:
-    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it. Return its story and its excerpt."""
-    with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
-        assert is_hosts(hosts)
-        hosts._swarm.after_step = observer = HostObserver(hosts._driver, hosts._site, end_ns)
-        outcome = run(seed, hosts, plan)
-        if outcome.error is None or violated(outcome.error) != broken:
-            return Story(title, (), (), remark=not_repeated("did not fail again")), None
-        if _ns(outcome.time) != end_ns:
-            return Story(title, (), (), remark=not_repeated("failed again at another time")), None
-        with suppress(DistlabError):
-            observer()  # a step that raises an exception has not been observed
-        story = host_story(
-            hosts,
-            plan,
-            outcome.error,
-            end_ns,
-            observer=observer,
-            has_culprit=outcome.is_single_step,
-            max_steps=max_steps,
-        )
-    story = replace(story, title=title if story.verdict is None else with_none(title), remark=remark)
-    return story, excerpt_of(hosts, outcome.error, story.title).of_story(story, units.seconds(end_ns))
-
-
-def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool) -> tuple[Story, Excerpt | None]:
+def story_of(failure: Failure, cluster: Cluster, limit: int | None, remark: str) -> tuple[Story, Excerpt | None]:
     """Repeat a failed run twice: first to find the inputs that may matter, and then to keep their values.
 
-    Return the story, and the excerpt of the first repetition. ``is_default`` is whether ``max_steps`` is.
+    Return the story, and the excerpt of the first repetition, which uses the new ``cluster``.
     """
-    with repetition(lambda: failure.run.cluster_for(failure.seed, failure.plan), traced=True) as cluster:
-        first = failure.run(failure.seed, cluster, failure.plan)
+    max_steps, is_default = MAX_STEPS[failure.is_shrunk] if limit is None else limit, limit is None
+    first = failure.run(failure.seed, cluster, failure.plan)
     if first.error is None or violated(first.error) != failure.broken:
         return Story(failure._headline, (), (), remark=failure._not_repeated()), None
     view, verdict = cluster._view, first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
@@ -123,7 +88,7 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
         shown = last_steps(needed, max_steps)
     else:
         schedule = failure.plan.schedule if failure.is_shrunk else None
-        suspects = [] if verdict is None else _suspect_ops(view, verdict, end_ns)
+        suspects = [] if verdict is None else suspect_ops(view, verdict, end_ns)
         clues = Clues(culprit, stuck, suspects, failure.detail, healed, schedule, list(ignored))
         shown = select(needed, clues, max_steps, is_brief=is_default)
     carry_clock_jumps(steps, shown)

@@ -20,12 +20,10 @@ from ...errors import ParameterError
 from ..services.own_requests import random_requests
 from .adversary_limits import adversary_limits
 from .handler_search import beside_adversary, beside_plan, with_first_crash
-from .host_strategies import CYCLE_OF_HOSTS, crash_search, host_obstacles, suits, with_few_stops
-from .outages import outage_plan
 from .random_plans import MILD, draw, hurried, known_names, random_plan, random_variations, targeted, tolerated
-from .run_lengths import Length, TimeScales, draw_length, has_own_nodes
+from .run_lengths import Length, TimeScales, has_own_nodes
 
-__all__ = ["STRATEGIES", "Attempt", "Freedom", "attempt", "checked_strategies"]
+__all__ = ["STRATEGIES", "Attempt", "Draft", "Freedom", "attempt", "checked_strategies"]
 
 STRATEGIES = ("random", "dense", "late", "triggered", "untimed")
 
@@ -69,6 +67,51 @@ class Attempt(NamedTuple):
     length: Length | None = None
 
 
+class Draft(NamedTuple):
+    """The choices for one run that are made in the same way for all clusters. Their harness completes the attempt."""
+
+    cluster: Cluster
+    strategy: str
+    length: Length
+    within: Sequence[str] | None
+    beyond: Sequence[str]
+    names: Sequence[str]  # the tolerated hazards that are given by name
+    own: Sequence[Hazard]  # the others
+    variations: dict[str, Any]
+    splits_handlers: bool  # whether nodes may crash within their handlers
+    may_aim: bool  # whether crashes may aim at file operations, whatever the strategy is
+
+    def faults(self) -> Plan:
+        """Draw the faults of the run in advance."""
+        plan = _dense_plan(self.cluster, self.length, self.names, self.own) if self.strategy == "dense" else None
+        return plan or random_plan(self.cluster, self.length.until_ns, self.within, self.beyond)
+
+    def planned(self, faults: Plan) -> Attempt:
+        """Return the attempt with exactly these faults, and random requests."""
+        plan = Plan(faults, random_requests(self.cluster, self.length.until_ns), self.variations)
+        return Attempt(self.strategy, plan, None, self.length.until_ns, self.length)
+
+    def at_random(self) -> Attempt:
+        """Return the attempt with faults that are drawn in advance."""
+        if not self.splits_handlers:
+            return self.planned(self.faults())
+        faults, is_lossy = self.faults()._varied(self.variations), any(name in LOSSES for name in self.names)
+        faults, search = beside_plan(self.cluster, faults, self.length.until_ns, self.own, is_lossy=is_lossy)
+        return self._searching(self.planned(faults), search)
+
+    def with_adversary(self) -> Attempt:
+        """Return the attempt whose faults an adversary chooses during the run."""
+        cluster, until_ns = self.cluster, self.length.until_ns
+        adversary = _adversary(cluster, self.strategy, until_ns, self.names, targeted(self.own))
+        adversary["steps"] = self.length.steps
+        drawn = Attempt(self.strategy, Plan(variations=self.variations), adversary, until_ns, self.length)
+        return self._searching(drawn, beside_adversary(cluster, adversary, self.own)) if self.splits_handlers else drawn
+
+    def _searching(self, drawn: Attempt, search: HandlerSearch) -> Attempt:
+        plan = with_first_crash(self.cluster, drawn.plan, self.length.until_ns, search)
+        return drawn._replace(plan=plan, adversary={**(drawn.adversary or {}), "handlers": search})
+
+
 class Freedom(NamedTuple):
     """The events of a cluster that a search may control without leaving a fault model."""
 
@@ -85,7 +128,7 @@ class Freedom(NamedTuple):
             hazards = [name for name in hazards if name in (*LOSSES, *CLOCKS, "delay") and limits.is_everywhere(name)]
         lossy, delays = any(name in LOSSES for name in hazards), "delay" in hazards
         lossy |= cluster._has_lossy_network()
-        messages = (lossy or delays) and not cluster._traits.forks_by_replay and cluster._driver.can_schedule_messages
+        messages = (lossy or delays) and cluster._harness.has_adversary and cluster._driver.can_schedule_messages
         messages = messages and not cluster._uses_tcp()  # a schedule would lose them for good
         return cls(messages, lossy, delays, messages and lossy and delays and set(CLOCKS) <= set(hazards))
 
@@ -121,14 +164,14 @@ def attempt(
     """Choose the strategy and the length of a cluster's seed, and prepare its input."""
     _require_searchable(cluster)
     names, own = tolerated(cluster, within)
-    obstacles = _obstacles(cluster, until_ns, names, known_names(beyond, "beyond"), targeted(own))
-    is_hosts = cluster._traits.forks_by_replay
+    harness = cluster._harness
+    obstacles = harness.obstacles(until_ns, names, known_names(beyond, "beyond"), targeted(own))
     if strategies is None:
         strategy, may_aim = _default_strategy(cluster, obstacles)
     else:
         strategy, may_aim = _one_of_given(cluster, strategies, obstacles), False
     usable = set(strategies or STRATEGIES).difference(obstacles)
-    length = Length(until_ns) if usable == {"random"} else draw_length(cluster, strategy, until_ns, scales)
+    length = Length(until_ns) if usable == {"random"} else harness.length(strategy, until_ns, scales)
     until_ns = length.until_ns
     if length.timer_ns and strategy == "random" and "dense" in usable:
         strategy = "dense"  # the faults of "random" have fixed lengths
@@ -137,39 +180,15 @@ def attempt(
     variations = random_variations(cluster, strategy, [*names, *own, *beyond], is_lossy=is_lossy)
     splits_handlers = variations.pop(PARTIAL_WRITES, None) is not None  # the crashes of the plan will name their points
     splits_handlers |= PARTIAL_SENDS in variations
-
-    def planned(strategy: str, faults: Plan) -> Attempt:
-        plan = Plan(faults, random_requests(cluster, until_ns), variations)
-        return Attempt(strategy, plan, None, until_ns, length)
-
-    def searching(drawn: Attempt, search: HandlerSearch) -> Attempt:
-        plan = with_first_crash(cluster, drawn.plan, until_ns, search)
-        return drawn._replace(plan=plan, adversary={**(drawn.adversary or {}), "handlers": search})
+    draft = Draft(cluster, strategy, length, within, beyond, names, own, variations, splits_handlers, may_aim)
 
     if has_lasting_faults(cluster) and "random" in (strategies or STRATEGIES):
         from .lasting import draw_lasting, with_lasting
 
         if faults := draw_lasting(cluster, within):
             lasting = with_lasting(cluster, faults, random_plan(cluster, until_ns, within, beyond), until_ns)
-            return planned("random", lasting)
-    if is_hosts and strategy == "late":
-        return planned(strategy, outage_plan(cluster, until_ns, names) or random_plan(cluster, until_ns, within))
-    if not is_hosts and strategy not in ("random", "dense"):
-        adversary = _adversary(cluster, strategy, until_ns, names, targeted(own)) | {"steps": length.steps}
-        drawn = Attempt(strategy, Plan(variations=variations), adversary, until_ns, length)
-        return searching(drawn, beside_adversary(cluster, adversary, own)) if splits_handlers else drawn
-    plan = _dense_plan(cluster, length, names, own) if strategy == "dense" else None
-    plan = plan or random_plan(cluster, until_ns, within, beyond)
-    if is_hosts and (may_aim or strategy == "triggered"):
-        search = crash_search(cluster, until_ns, names, beyond)
-        plan = with_few_stops(cluster, plan, search, beyond) if strategy == "triggered" else plan
-        return planned(strategy, plan)._replace(adversary={"crash_points": search})
-    if splits_handlers:
-        plan, handlers = beside_plan(
-            cluster, plan._varied(variations), until_ns, own, is_lossy=any(name in LOSSES for name in names)
-        )
-        return searching(planned(strategy, plan), handlers)
-    return planned(strategy, plan)
+            return draft._replace(strategy="random").planned(lasting)
+    return harness.attempt(draft)
 
 
 def _require_searchable(cluster: Cluster) -> None:
@@ -181,12 +200,11 @@ def _require_searchable(cluster: Cluster) -> None:
 
 def _default_strategy(cluster: Cluster, obstacles: Mapping[str, str]) -> tuple[str, bool]:
     """Return the strategy of a seed or its substitute, and whether crashes of hosts may aim at file operations."""
-    is_hosts = cluster._traits.forks_by_replay
-    cycle: Sequence[str] = CYCLE_OF_OWN_NODES if has_own_nodes(cluster) else CYCLE
-    cycle = CYCLE_OF_HOSTS if is_hosts else cycle
+    harness = cluster._harness
+    cycle = harness.cycle()
     strategy = cycle[cluster.seed % len(cycle)]
     may_aim = strategy != "random" and "triggered" not in obstacles  # a host may create its first file later
-    while strategy in obstacles or (is_hosts and not suits(cluster, strategy)):
+    while strategy in obstacles or not harness.suits(strategy):
         strategy = SUBSTITUTES[strategy]
     return strategy, may_aim
 
@@ -199,21 +217,25 @@ def _one_of_given(cluster: Cluster, strategies: Sequence[str], obstacles: Mappin
     return cycle[random.Random(f"strategy {cluster.seed}").getrandbits(32) % len(cycle)]
 
 
-def _obstacles(
+def general_obstacles(
     cluster: Cluster, until_ns: int, names: Sequence[str], beyond: Sequence[str], own: Sequence[Hazard]
 ) -> dict[str, str]:
-    """Return the strategies that cannot be used, each with what it needs."""
+    """Return all strategies but "random" if the fault model or the length of the run excludes them, with the reason."""
     others = STRATEGIES[1:]
-    if beyond or "lie" in names or vars(cluster.tolerance).get("lasts") is not None:
-        found = dict.fromkeys(others, "a swarm without beyond=, Byzantine faults alone, or Tolerance(lasts=)")
-        if cluster._traits.forks_by_replay and until_ns - cluster._view.now_ns >= MIN_LENGTH:
-            del found["triggered"]
-            return host_obstacles(cluster, names, beyond) | found
-        return found
+    if is_prescribed(cluster, names, beyond):
+        return dict.fromkeys(others, "a swarm without beyond=, Byzantine faults alone, or Tolerance(lasts=)")
     if not (names or own) or until_ns - cluster._view.now_ns < MIN_LENGTH:
         return dict.fromkeys(others, "hazards that are given by name or for some nodes, and a run of at least 0.1 s")
-    if cluster._traits.forks_by_replay:
-        return host_obstacles(cluster, names, beyond)
+    return {}
+
+
+def is_prescribed(cluster: Cluster, names: Sequence[str], beyond: Sequence[str]) -> bool:
+    """Return whether a run must have faults, or lengths of faults, that only a random plan can give it."""
+    return bool(beyond) or "lie" in names or vars(cluster.tolerance).get("lasts") is not None
+
+
+def adversary_obstacles(cluster: Cluster, names: Sequence[str], own: Sequence[Hazard]) -> dict[str, str]:
+    """Return the strategies whose adversary lacks the freedom to act, each with what it needs."""
     freedom, found = Freedom.of(cluster, names), {}
     can_crash = cluster.tolerance.most_down != 0
     can_cut = len(cluster.nodes) > 1 and {"isolate", "partition"} & {*names}

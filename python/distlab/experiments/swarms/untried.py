@@ -216,7 +216,7 @@ class Report:
         missed = sorted(kind for kind, is_hit in tried.file_operations.items() if not is_hit)
         lengths = [units.seconds(length) for length in sorted(tried.run_lengths.elements())]
         return Untried(
-            timers=None if tried.is_hosts else list(self._timers),
+            timers=None if tried.of_hosts else list(self._timers),
             hazards=sorted({*self._names, *map(self._name, self._own)}),
             nodes=[node for node in tried.nodes if node not in tried.failed],
             lines=_never_ran(tried.lines) if tried.lines else None,
