@@ -22,7 +22,7 @@ from .checkers.history import History as History  # common
 from .checkers.history import Operation as Operation
 from .checkers.merge_laws import MergeLaws as MergeLaws
 from .checkers.merge_laws import check_merge as check_merge
-from .checkers.records import Latency as Latency
+from .measure.latency import Latency as Latency
 from .checkers.records import Trace as Trace
 from .checkers.staleness import StaleRead as StaleRead
 from .checkers.verdict import MODELS as MODELS

@@ -78,3 +78,14 @@ def html_of(steps: str) -> str:
     """Return the HTML of a result of :func:`explanation`."""
     assert isinstance(steps, _Explanation)
     return steps.html
+
+
+def counted(count: int, noun: str, plural: str = "") -> str:
+    """Return a number with its noun.
+
+    Examples
+    --------
+    >>> counted(1, "entry", "entries"), counted(1200, "byte")
+    ('1 entry', '1,200 bytes')
+    """
+    return f"{count:,} {noun if count == 1 else plural or noun + 's'}"

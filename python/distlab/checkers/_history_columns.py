@@ -17,13 +17,10 @@ from .. import _core
 from .._support._cell_values import MAX_EXACT_FLOAT, is_missing, year_first_advice
 from .._support._exports import decoded
 from ..errors import HistoryError, ParameterTypeError
+from ..measure.statuses import INFO, OK, STATUS
 
 __all__: list[str] = []
 
-STATUS = ("ok", "fail", "info")
-"""The status names, indexed by the codes in a ``status`` column."""
-
-OK, _, INFO = range(len(STATUS))
 
 COLUMNS = ("process", "kind", "key", "argument", "result", "status", "invoked", "completed")
 """The columns that every history has."""

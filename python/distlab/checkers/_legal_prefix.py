@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from ..errors.vacuous import quietly
-from ._history_columns import STATUS
+from ..measure.statuses import STATUS
 from ._object_states import built_in_states, format_value, has_independent_keys, own_states
 from .history import History, Operation
 from .verdict import Verdict, _is_machine, _standard_spec, check

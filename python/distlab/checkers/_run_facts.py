@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ._history_columns import STATUS
+from ..measure.statuses import STATUS
 from ._history_sources import READS
 
 if TYPE_CHECKING:

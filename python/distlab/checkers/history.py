@@ -17,9 +17,12 @@ from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._exports import batches, exported, reserving
 from .._support._room import fits, require_after_stop
+from .._support._tables import table
 from ..errors import HistoryError, ParameterError, ParameterTypeError, WarningScope
 from ..errors._tla import advises_on_tla
 from ..frames import Coded, Columns, data_frame
+from ..measure.latency import Latency
+from ..measure.statuses import STATUS
 from . import _history_assumptions as assumptions
 from . import _history_columns as tables
 from . import _history_csv as csv
@@ -27,11 +30,10 @@ from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
 from . import _schedule_history as schedules
-from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
+from ._history_columns import COLUMNS, EXACT, ORDER
 from ._history_layout import Layout
 from ._run_facts import RunFacts, lacks_writes
 from ._schedule_text import looks_like_a_schedule, read_schedule
-from .records import Latency, table
 
 if TYPE_CHECKING:
     from .staleness import StaleRead

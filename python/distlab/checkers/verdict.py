@@ -16,6 +16,7 @@ from .. import _core, units
 from .._compat._saved import Savable, savable
 from .._support._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._support._room import within_free_memory
+from .._support._tables import table
 from ..errors import (
     BudgetExceeded,
     ConsistencyViolation,
@@ -33,7 +34,6 @@ from . import _schedule_history as schedules
 from ._run_facts import has_siblings
 from ._schedule_text import looks_like_a_schedule
 from .history import History, Operation
-from .records import table
 from .stamps import SERIAL, in_order, in_real_time_order, with_tombstones
 
 __all__ = ["MODELS", "Classification", "Edge", "Verdict", "check", "classify"]

@@ -12,9 +12,9 @@ from .. import units
 from .._compat._saved import refuse_later
 from .._core import World, nanoseconds
 from .._support._room import fits
+from .._support._tables import table
 from .._usercode.current_run import Run
 from .._usercode.subclasses import check_subclass
-from ..checkers.records import table
 from ..errors import (
     InvariantViolation,
     ParameterError,

@@ -370,6 +370,12 @@ class Observed(ClusterInterface):
             trace._lapses, trace._was_just_set = self._trace_lapses, not self._has_left_out_rows()
         return trace
 
+    def _require_full_trace(self, what: str, since_ns: int, dropped: int, oldest_ns: int) -> None:
+        """Refuse a reader unless all rows after a time are recorded. The oldest row is enough to tell, and is cheap."""
+        oldest = Trace({"time": np.array([oldest_ns / units.SECOND])}, dropped, self._trace_level)
+        since = math.nextafter(units.seconds(since_ns), math.inf)
+        self._with_lapses(oldest)._checked(what, "full", refuse=Gap.ANY, since=since)
+
     def _trace_progress(self) -> tuple[int, int]:
         """Return the number of events that only a full trace records, and the fingerprint, which faults change too."""
         metrics = self._world.metrics()

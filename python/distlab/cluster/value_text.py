@@ -10,10 +10,10 @@ from typing import Any
 
 from .. import units
 from .._core import Content
+from .._support._tables import counted
 
 __all__ = [
     "clock_text",
-    "counted",
     "differences",
     "duration_text",
     "names_text",
@@ -36,17 +36,6 @@ MAX_FIELD_CHARACTERS = 40
 
 _TAGS = ("", "type", "kind", "op", "tag", "cmd", "command", "msg_type")
 """The names of the field that holds the kind of a user's message. An item of a tuple has no name."""
-
-
-def counted(count: int, noun: str, plural: str = "") -> str:
-    """Return a number with its noun.
-
-    Examples
-    --------
-    >>> counted(1, "entry", "entries"), counted(1200, "byte")
-    ('1 entry', '1,200 bytes')
-    """
-    return f"{count:,} {noun if count == 1 else plural or noun + 's'}"
 
 
 def duration_text(nanoseconds: float) -> str:

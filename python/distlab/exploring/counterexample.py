@@ -21,7 +21,8 @@ from .._compat.migrations.formats import counterexample_from_json, upgraded_coun
 from .._core import load_data, save_data
 from .._keys import PickledByKey
 from .._support._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
-from ..checkers.records import Trace, table
+from .._support._tables import table
+from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ._regression_test import source

@@ -20,7 +20,7 @@ from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import search_guard
 from .._support._rules import Rules, harmless, needs, not_with
-from ..checkers.records import table
+from .._support._tables import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, NoVerdict, ParameterError, ParameterTypeError, PropertyViolation
 from ..errors._tla import is_tla

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..cluster.value_text import counted, value_text
+from .._support._tables import counted
+from ..cluster.value_text import value_text
 from ..cluster.words import Label
 from ._machine_words import variant
 

@@ -16,7 +16,6 @@ from .. import units
 from .._compat._saved import savable
 from .._core import nanoseconds, stored_value
 from .._support._rules import Rules, needs, not_with, refused
-from ..checkers._history_columns import INFO, OK
 from ..checkers._schedule_text import looks_like_a_schedule
 from ..checkers.history import History
 from ..checkers.schedule import TransactionSchedule, checked_timestamps
@@ -32,6 +31,7 @@ from ..cluster.workloads.workload import YCSB, Load, Zipf
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
 from ..frames import wide_array
+from ..measure.statuses import INFO, OK
 from ..units import Duration
 from ._clients import NodeHandle
 from ._limits import allow_recovery

@@ -14,9 +14,9 @@ from numpy.typing import NDArray
 from .. import units
 from .._compat._saved import Savable
 from .._support._rules import Rules, needs, not_with, refused
-from ..checkers.records import Latency
 from ..distributions import Empirical
 from ..errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
+from ..measure.latency import Latency
 from ..units import Duration
 from .columns import AUTO, check_wanted
 from .labels import KINDS, Labels, folded, indices, kind_names, values

@@ -10,7 +10,7 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
-from ..cluster.value_text import counted
+from .._support._tables import counted
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.guesses import suggests_options
 from ..errors.vacuous import quietly

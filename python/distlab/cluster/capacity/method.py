@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import inspect
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from numbers import Integral
 from typing import TYPE_CHECKING, Any, cast
+
+from ...errors import ParameterError
+from ..clients.settings import names_nodes
 
 if TYPE_CHECKING:
     from ...units import Duration
     from ..base import Cluster
     from .result import Capacity
+
+_OWN_OPTIONS = ("rate", "arrivals", "start", "until", "limit", "trace")
 
 
 class Measured:
@@ -59,8 +66,35 @@ class Measured:
         """
         from .search import find_capacity  # the first cluster does not wait for this import
 
-        return find_capacity(cast("Cluster", self), arguments, options, max_latency)
+        _validate(cluster := cast("Cluster", self), arguments, options)
+        return find_capacity(cluster, arguments, options, max_latency)
+
+    def _adds_clients(self, options: Mapping[str, Any]) -> bool:
+        """Return whether a workload with these options creates its clients, and does not call the nodes directly."""
+        cluster = cast("Cluster", self)
+        if cluster._uses_client_nodes:
+            return options.get("clients") is None
+        return hasattr(next(iter(cluster._named_parts().values()), cluster), "client")
 
     def _throughput_limit(self, _options: Mapping[str, Any], /) -> float:
         """Return the successes per second that its settings allow a workload with these options; inf if unknown."""
         return math.inf
+
+
+def _validate(cluster: Cluster, arguments: Sequence[Any], options: Mapping[str, Any]) -> None:
+    if cluster._traits.forks_by_replay:
+        problem = "capacity() cannot copy running programs. Measure workload(clients=n) for several n with dl.sweep"
+        raise ParameterError("cluster", cluster, "a built-in system, or nodes of dl.Node", problem)
+    if arguments and next(iter(inspect.signature(cluster.workload).parameters)) == "clients":
+        raise ParameterError("arguments", arguments, "only options by name, as in capacity(reads=0)")
+    for name in _OWN_OPTIONS:
+        if name in options:
+            problem = f"capacity() chooses the load and its length: leave out {name}={options[name]!r}"
+            raise ParameterError(name, options[name], "no value", problem)
+    if (clients := options.get("clients")) is not None and (
+        cluster._adds_clients(options)
+        or isinstance(clients, Integral)
+        or (cluster._uses_client_nodes and not names_nodes(cluster, clients))
+    ):
+        allowed = "no value" if cluster._adds_clients(options) else "the names of the nodes to call, or no value"
+        raise ParameterError("clients", clients, f"{allowed}, since capacity() chooses the number of clients")

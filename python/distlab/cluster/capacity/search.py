@@ -2,27 +2,23 @@
 
 from __future__ import annotations
 
-import inspect
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from itertools import pairwise, product
-from numbers import Integral
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ... import units
 from ..._support._caveats import LOWER_BOUND, NO_STEADY_STATE, reported
 from ...errors import ParameterError
 from ...errors._warn import one_call
 from ...errors.vacuous import quietly
-from ..clients.settings import default_timeout_ns, names_nodes
+from ...measure.run import MeasuredRun
+from ..workloads.availability import deadline_of_costs_ns
 from . import bottleneck
 from .loads import TREND_BATCHES, ClosedLoop, Point, Precision, drain
 from .result import UNSERVED, Capacity, figure_text
-
-if TYPE_CHECKING:
-    from ..base import Cluster
 
 ROUGH = Precision(batches=4, error=0.04, min_requests=0, max_events=24_000)
 LIGHT = Precision(batches=TREND_BATCHES, error=0.02, min_requests=0, max_events=50_000)
@@ -75,7 +71,6 @@ TIMEOUT_BOUNDS = 10
 _HORIZON_NS = 2**62
 """Half of the simulator's range of time."""
 
-_OWN_OPTIONS = ("rate", "arrivals", "start", "until", "limit", "trace")
 _NO_COSTS = (
     "these requests cost no machine any time, so their throughput has no limit. "
     'Create the cluster with hardware="lan", or with service="50us"'
@@ -88,10 +83,9 @@ _ALL_WAIT = (
 
 @one_call
 def find_capacity(
-    cluster: Cluster, arguments: Sequence[Any], options: Mapping[str, Any], max_latency: units.Duration | None
+    cluster: MeasuredRun, arguments: Sequence[Any], options: Mapping[str, Any], max_latency: units.Duration | None
 ) -> Capacity:
     """Measure a fork of a cluster under the workload with these arguments."""
-    _validate(cluster, arguments, options)
     bound = None if max_latency is None else units.seconds(units.positive(max_latency, "max_latency"))
     search = _Search(_in_present_state(cluster), arguments, options, bound)
     search.raise_load()
@@ -120,32 +114,7 @@ def find_capacity(
     return found
 
 
-def _validate(cluster: Cluster, arguments: Sequence[Any], options: Mapping[str, Any]) -> None:
-    if cluster._traits.forks_by_replay:
-        problem = "capacity() cannot copy running programs. Measure workload(clients=n) for several n with dl.sweep"
-        raise ParameterError("cluster", cluster, "a built-in system, or nodes of dl.Node", problem)
-    if arguments and next(iter(inspect.signature(cluster.workload).parameters)) == "clients":
-        raise ParameterError("arguments", arguments, "only options by name, as in capacity(reads=0)")
-    for name in _OWN_OPTIONS:
-        if name in options:
-            problem = f"capacity() chooses the load and its length: leave out {name}={options[name]!r}"
-            raise ParameterError(name, options[name], "no value", problem)
-    if (clients := options.get("clients")) is not None and (
-        _adds_clients(cluster, options)
-        or isinstance(clients, Integral)
-        or (cluster._uses_client_nodes and not names_nodes(cluster, clients))
-    ):
-        allowed = "no value" if _adds_clients(cluster, options) else "the names of the nodes to call, or no value"
-        raise ParameterError("clients", clients, f"{allowed}, since capacity() chooses the number of clients")
-
-
-def _adds_clients(cluster: Cluster, options: Mapping[str, Any]) -> bool:
-    if cluster._uses_client_nodes:
-        return options.get("clients") is None
-    return hasattr(next(iter(cluster._named_parts().values()), cluster), "client")
-
-
-def _in_present_state(cluster: Cluster) -> Cluster:
+def _in_present_state(cluster: MeasuredRun) -> MeasuredRun:
     """Return a fork without the workloads, checks, trace and schedule of a cluster."""
     fork = cluster.fork()
     whole = fork._whole
@@ -158,7 +127,7 @@ def _in_present_state(cluster: Cluster) -> Cluster:
     return _idle(fork)
 
 
-def _idle(cluster: Cluster) -> Cluster:
+def _idle(cluster: MeasuredRun) -> MeasuredRun:
     """Return a fork whose workloads have ended, after the responses that are still to come."""
     ended = cluster.fork()
     ended._whole._world.end_experiment()
@@ -173,7 +142,7 @@ class _Load:
     """A closed loop of ``count`` clients, or of as many at each node that takes calls."""
 
     count: int
-    fork: Cluster
+    fork: MeasuredRun
     loop: ClosedLoop
     point: Point
     brief: Point = field(init=False)  # the first measurement
@@ -194,7 +163,7 @@ class _Search:
     """The loads so far, in ascending order. Each runs on a fork. Without a bound, the doublings set it."""
 
     def __init__(
-        self, base: Cluster, arguments: Sequence[Any], options: Mapping[str, Any], bound: float | None
+        self, base: MeasuredRun, arguments: Sequence[Any], options: Mapping[str, Any], bound: float | None
     ) -> None:
         self._base, self._arguments, self._options, self.bound = base, arguments, options, bound
         self._has_default_bound = bound is None
@@ -311,7 +280,7 @@ class _Search:
         # A request that times out in a queue would be missing from the mean latency.
         is_faulty = base._has_lossy_network() or base._fault_kinds != frozenset()
         may_lose = is_faulty or options.get("tries", 1) != 1 or any(point.availability < 1 for point in self.points[:1])
-        timeout = max(units.seconds(default_timeout_ns(base)), TIMEOUT_BOUNDS * self.bound)
+        timeout = max(units.seconds(int(deadline_of_costs_ns([base]))), TIMEOUT_BOUNDS * self.bound)
         return {**options, "timeout": timeout if may_lose else math.inf}
 
     def _measure(self, count: int) -> None:
@@ -321,7 +290,7 @@ class _Search:
             clients = _start_loop(fork, count, self._arguments, self._load_options(), is_pool=self._has_workers)
         loop = ClosedLoop(fork._whole._world, clients, lower[-1].loop.events_per_success if lower else math.inf)
         # Once some clients have starved, waiting for them would only cost time.
-        awaits_every_client = _adds_clients(fork, self._options) and not any(own.stuck for own in self.points)
+        awaits_every_client = fork._adds_clients(self._options) and not any(own.stuck for own in self.points)
         is_served = loop.warm_up(awaits_every_client=awaits_every_client)
         point = _sustained(loop.measure(ROUGH if self.bound else LIGHT)) if is_served else Point(clients)
         self._loads.insert(len(lower), _Load(count, fork, loop, point))
@@ -420,11 +389,11 @@ def _may_exceed(point: Point, other: Point) -> bool:
 
 
 def _start_loop(
-    fork: Cluster, count: int, arguments: Sequence[Any], options: Mapping[str, Any], *, is_pool: bool
+    fork: MeasuredRun, count: int, arguments: Sequence[Any], options: Mapping[str, Any], *, is_pool: bool
 ) -> int:
     """Start ``count`` clients, or as many at each node that takes calls. Return the number of requests in flight."""
     world = fork._whole._world
-    if _adds_clients(fork, options):
+    if fork._adds_clients(options):
         # The clients of a pool can have many requests in flight, which is much cheaper than a node for each.
         nodes = math.gcd(count, MAX_NODES) if is_pool and count > MAX_NODES else count
         fork.workload(*arguments, **{**options, "clients": nodes})

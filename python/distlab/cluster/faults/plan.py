@@ -21,8 +21,8 @@ from ..._compat.migrations.formats import upgraded_plan
 from ..._core import nanoseconds, paired_faults, shrink_plan
 from ..._keys import PickledByKey
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
+from ..._support._tables import table
 from ..._support._text_files import TextFile
-from ...checkers.records import table
 from ...errors import (
     DistlabError,
     ParameterError,

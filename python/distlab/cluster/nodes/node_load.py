@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import World, nanoseconds
-from ...checkers.records import table
+from ..._support._tables import table
 from ...errors import ParameterError, UnknownNode
 from ...frames import Columns, data_frame
 from ...units import Duration

@@ -5,14 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from ... import units
-
-if TYPE_CHECKING:
-    from ..base import Cluster
+from ...measure.run import MeasuredRun
 
 Outcomes = Mapping[str, Any]
 
@@ -49,7 +47,7 @@ class Availability(NamedTuple):
     deadlines: tuple[float, float]  # in seconds: the deadline, and the shortest one that may give another share
 
 
-def default_deadline_ns(cluster: Cluster, workload: Mapping[str, Any], number: int) -> float:
+def default_deadline_ns(cluster: MeasuredRun, workload: Mapping[str, Any], number: int) -> float:
     """Return the time after which the clients of a workload give up or, if they never do, one from the stated costs.
 
     It depends on no measured latency, which an outage or an overload would raise.
@@ -67,7 +65,7 @@ def default_deadline_ns(cluster: Cluster, workload: Mapping[str, Any], number: i
     return max(deadline_ns, COMMON_DEADLINE_NS.get())
 
 
-def deadline_of_costs_ns(parts: Iterable[Cluster], clients: int = 1) -> float:
+def deadline_of_costs_ns(parts: Iterable[MeasuredRun], clients: int = 1) -> float:
     """Return a time that the stated delays and work allow for, if so many clients send requests at once."""
     # A request may pass through each tier of a system, but equal parts are shards of one.
     costs = {STEPS * part._step_ns + part._allowance_ns(clients) for part in parts}

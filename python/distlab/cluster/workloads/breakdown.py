@@ -9,7 +9,7 @@ from ... import units
 from ..._support._caveats import Caveat
 from ..._support._printable import printable
 from ..._support._steady_state import MIN_CHANGE
-from ..value_text import counted
+from ..._support._tables import counted
 from .causes import UNATTRIBUTED
 
 ACTIVITIES = ("waiting", "work", "network", "retries", "lost", "inside")

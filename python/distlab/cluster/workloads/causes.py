@@ -5,22 +5,18 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ... import units
 from ..._core import CauseReader, Causes, Scope
-from ...checkers._trace_gaps import Gap
-from ...checkers.records import Trace
 from ...errors import ParameterError
-from ..steps import Record
-from ..timeline import timeline_of
+from ...measure.run import MeasuredRun
 
 if TYPE_CHECKING:
-    from ..base import Cluster
+    from ...checkers.records import Trace
+    from ..steps import Record
 
 Owner = tuple[str, int]
 """An operation: the name of the part that another has called, or "" for that of a client, and its number there."""
@@ -61,14 +57,12 @@ class Periods:
     ``what`` is the plural noun for the result that needs them.
     """
 
-    def __init__(self, cluster: Cluster, since_ns: int, what: str) -> None:
+    def __init__(self, cluster: MeasuredRun, since_ns: int, what: str) -> None:
         self._whole = whole = cluster._whole
         nodes = _nodes(whole._view.names, whole._host_of, is_joined=bool(whole._named_parts()))
         self._reader = whole._world.cause_reader(nodes)
-        # The oldest row is enough for the check, and the others would cost as much as the run.
         dropped, oldest_ns = self._reader.oldest_row() or (0, 0)
-        oldest = whole._with_lapses(Trace({"time": np.array([oldest_ns / units.SECOND])}, dropped, whole._trace_level))
-        oldest._checked(what, "full", refuse=Gap.ANY, since=math.nextafter(units.seconds(since_ns), math.inf))
+        whole._require_full_trace(what, since_ns, dropped, oldest_ns)
 
     def causes(self, begin_ns: int, end_ns: int, earlier_rows: int = 0) -> Causes:
         """Return the causes of the steps in a period, and of those in some earlier rows."""
@@ -91,14 +85,14 @@ class Periods:
         return self.causes(called_ns, until_ns, MAX_EARLIER_ROWS)
 
 
-def causes_during(cluster: Cluster, begin_ns: int, end_ns: int, what: str) -> Causes:
+def causes_during(cluster: MeasuredRun, begin_ns: int, end_ns: int, what: str) -> Causes:
     """Read the steps of a cluster's system in one period: see :class:`Periods`."""
     return Periods(cluster, begin_ns, what).causes(begin_ns, end_ns)
 
 
-def causes_among(trace: Trace, records: Sequence[Record], cluster: Cluster | None) -> Causes:
+def causes_among(trace: Trace, records: Sequence[Record], cluster: MeasuredRun | None) -> Causes:
     """Return the causes of some steps of a trace. ``cluster`` is the whole system, or None for a counterexample."""
-    timeline = timeline_of(trace)
+    timeline: Mapping[str, Any] = trace._timeline or {}
     hosts = timeline.get("hosts", {})
     nodes = _nodes(trace.columns["names"], lambda name: hosts.get(name, name), is_joined="hosts" in timeline)
     reader = CauseReader(nodes) if cluster is None else cluster._world.cause_reader(nodes)

@@ -12,8 +12,9 @@ import numpy as np
 from ... import units
 from ..._compat._saved import Savable
 from ..._support._printable import printable
-from ...checkers.records import table
+from ..._support._tables import table
 from ...frames import Columns
+from ...measure.run import MeasuredRun
 from .breakdown import ADVICE, Breakdown
 from .causes import (
     NETWORK,
@@ -32,7 +33,6 @@ from .ranking import Integers, Ranking
 
 if TYPE_CHECKING:
     from ..._core import Scope
-    from ..base import Cluster
 
 __all__ = ["PathPart", "RequestPath"]
 
@@ -143,7 +143,7 @@ class RequestPath(Savable):
         return table(list(_HEADINGS), self._rows(), self._heading())
 
 
-def path_of(cluster: Cluster, number: int, request: str) -> RequestPath:
+def path_of(cluster: MeasuredRun, number: int, request: str) -> RequestPath:
     """Return the path of the operation with a number in a cluster, or in a part."""
     op = cluster._view.operation(number)
     called, until = op["called_ns"], cluster._view.now_ns if op["replied_ns"] is None else op["replied_ns"]
@@ -154,7 +154,7 @@ def path_of(cluster: Cluster, number: int, request: str) -> RequestPath:
     return RequestPath(request, tuple(_part(cluster._whole, owner, leg, caller) for leg in legs))
 
 
-def breakdown_of(cluster: Cluster, load: int, begin_ns: int, end_ns: int | None, now_ns: int, _: bool) -> Breakdown:
+def breakdown_of(cluster: MeasuredRun, load: int, begin_ns: int, end_ns: int | None, now_ns: int, _: bool) -> Breakdown:
     """Divide the latency of a workload's requests in a window by node and kind, as it was at ``now_ns``."""
     ops = cluster._world.select_outcomes((begin_ns, end_ns))
     ranking, found = Ranking.of_load(ops, load, begin_ns, end_ns, now_ns), Breakdown(times={}, labels={}, unanswered={})
@@ -185,7 +185,7 @@ def _overlapping(rows: Integers, begins: Integers, ends: Integers) -> list[Integ
     return np.split(rows, gaps + 1) if len(rows) else []
 
 
-def _part(whole: Cluster, owner: Owner, leg: Leg, caller: str) -> PathPart:
+def _part(whole: MeasuredRun, owner: Owner, leg: Leg, caller: str) -> PathPart:
     detail, others = "", tuple[int, ...]()
     if leg.after is not None and (leg.is_wait or leg.kind in (NETWORK, QUEUE, PROCESSOR, TIMER)):
         detail = _input_text(leg.after)
@@ -225,6 +225,6 @@ def _some(texts: Sequence[str]) -> str:
     return ", ".join(texts[:MAX_NAMED]) + " and others" * (len(texts) > MAX_NAMED)
 
 
-def _operations_text(whole: Cluster, numbers: Sequence[int]) -> str:
+def _operations_text(whole: MeasuredRun, numbers: Sequence[int]) -> str:
     named = [f"op {number} of {whole._view.operation(number)['node']}" for number in numbers[: MAX_NAMED + 1]]
     return f" ({_some(named)})" if named else ""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -11,9 +11,7 @@ from ... import units
 from ..._support._caveats import SERVICE_FIGURES, Caveat
 from ..._support._latency_caveats import FEW
 from ..._support._steady_state import MIN_CHANGE
-
-if TYPE_CHECKING:
-    from ..base import Cluster
+from ...measure.run import MeasuredRun
 
 Outcomes = Mapping[str, Any]
 
@@ -25,7 +23,7 @@ FREQUENT_TIMEOUTS = 0.5
 
 
 def run_caveats(
-    cluster: Cluster, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
+    cluster: MeasuredRun, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
 ) -> list[Caveat]:
     """Return the caveats of a workload in a time window, other than those that its latencies show."""
     if until_ns <= begin_ns or not len(outcomes["outcome"]):
@@ -37,7 +35,7 @@ def run_caveats(
         return [Caveat("short memory", ("caveats",), text)]
 
 
-def of_all_workloads(cluster: Cluster) -> list[Caveat]:
+def of_all_workloads(cluster: MeasuredRun) -> list[Caveat]:
     """Return the caveats of a cluster's history, whose workloads count as one."""
     world = cluster._world
     if not (workloads := world.workloads()) or not may_have_caveats(cluster):
@@ -47,12 +45,12 @@ def of_all_workloads(cluster: Cluster) -> list[Caveat]:
     return run_caveats(cluster, {"from": begin_ns, "until": until_ns}, world.outcomes(), begin_ns, until_ns)
 
 
-def may_have_caveats(cluster: Cluster) -> bool:
+def may_have_caveats(cluster: MeasuredRun) -> bool:
     """Return whether :func:`run_caveats` can find any, without reading the operations."""
     return _count_timeouts(cluster) > 0
 
 
-def _count_timeouts(cluster: Cluster) -> int:
+def _count_timeouts(cluster: MeasuredRun) -> int:
     """Return the number of expired timeouts that the protocol has noted, beyond those that lost messages explain."""
     if not (labels := cluster._traits.timeout_notes) or cluster._is_real_time or cluster._is_built_faulty():
         return 0
@@ -61,7 +59,7 @@ def _count_timeouts(cluster: Cluster) -> int:
 
 
 def _timeouts_without_fault(
-    cluster: Cluster, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
+    cluster: MeasuredRun, workload: Mapping[str, Any], outcomes: Outcomes, begin_ns: int, until_ns: int
 ) -> Iterator[Caveat]:
     """Yield a caveat if servers often give up on each other although none has failed or is overloaded."""
     if (count := _count_timeouts(cluster)) <= FEW or (faults := cluster._whole._view.known_faults()) is None:

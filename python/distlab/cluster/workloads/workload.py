@@ -23,13 +23,13 @@ from ..._support._caveats import Caveat, scope_of
 from ..._support._exports import batches, decoded
 from ..._support._room import collected, has_room
 from ..._support._rules import Rule, Rules
-from ...checkers._history_columns import STATUS
 from ...checkers.history import History
-from ...checkers.records import Latency
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import missing_attribute, suggests_options
 from ...frames import Coded, data_frame
+from ...measure.latency import Latency
+from ...measure.statuses import STATUS
 from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of

@@ -14,7 +14,7 @@ from ...cluster.nodes.state_view import StateView
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.vacuous import quietly
 from ...exploring.exploration import _claims
-from ..services.control import wait
+from .control import wait
 
 __all__ = ["awaiting", "named_predicates"]
 

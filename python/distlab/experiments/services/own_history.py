@@ -12,8 +12,8 @@ from ...checkers.history import History
 from ...checkers.verdict import Verdict
 from ...cluster import Cluster
 from ...errors import ConsistencyViolation, HistoryError, ParameterError
-from ..services.control import before_faults, wait
-from ..services.doubts import Doubts
+from .control import before_faults, wait
+from .doubts import Doubts
 from .own_requests import declared
 
 __all__ = ["check_known_kinds"]

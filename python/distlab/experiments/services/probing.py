@@ -18,10 +18,10 @@ from typing import Any, NamedTuple
 from ... import units
 from ...cluster import Cluster
 from ...errors import SerializationError
-from ..services.clients import UNCONDITIONAL, Rerun, Sent, do_recorded, repeat, sent_since
-from ..services.control import GRACE, GRACE_EVENTS, before_faults, has_default_heals, run_events, wait
-from ..services.doubts import Doubts
-from ..services.own_requests import constant_requests, declared, generated_probes
+from .clients import UNCONDITIONAL, Rerun, Sent, do_recorded, repeat, sent_since
+from .control import GRACE, GRACE_EVENTS, before_faults, has_default_heals, run_events, wait
+from .doubts import Doubts
+from .own_requests import constant_requests, declared, generated_probes
 
 __all__ = ["Probes"]
 

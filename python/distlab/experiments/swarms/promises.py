@@ -16,8 +16,7 @@ from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
 from ..._support._expect import FLAG, INTEGER, expect
 from ..._support._lazy import homes
-from ..._support._tables import explanation
-from ...checkers.records import table
+from ..._support._tables import explanation, table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance

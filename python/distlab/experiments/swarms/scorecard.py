@@ -13,7 +13,7 @@ from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, expect
-from ...checkers.records import table
+from ..._support._tables import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import MutantScenario
 from ...errors import NoVerdict, ParameterError, ParameterTypeError, PropertyViolation

@@ -18,12 +18,11 @@ from ..._core import nanoseconds
 from ..._parallel._executors import checked
 from ..._parallel._runner import UNLIMITED, Runner
 from ..._support._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
+from ..._support._tables import counted, table
 from ..._usercode.hidden_runs import current_log, hidden_runs
-from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import canonical_hazards
 from ...cluster.invariants import Invariants, selection
-from ...cluster.value_text import counted
 from ...errors import BudgetExceeded, NoVerdict, ParameterError, ParameterTypeError, PropertyViolation
 from ...errors._warn import OneCall, stop_if_warned, users_place
 from ...errors.guesses import suggests_options

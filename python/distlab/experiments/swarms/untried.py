@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from ... import units
 from ..._compat._saved import Savable, savable
+from ..._support._tables import table
 from ..._usercode.syntax import function_at
-from ...checkers.records import table
 from ...cluster.faults.groups import MIN_NODES, MULTI_NODE
 from ...cluster.faults.tolerance import CRASHES, EVERY_HAZARD
 from ..services.blind_spots import unaffected_by_power_loss

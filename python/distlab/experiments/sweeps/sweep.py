@@ -23,7 +23,7 @@ from ..._support._caveats import NO_STEADY_STATE, Caveat
 from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, TEXT, expect
 from ..._support._room import fits
 from ..._support._rules import Rules, needs, refused
-from ...checkers.records import table
+from ..._support._tables import table
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import suggests_options
 from ...frames import Columns, Table, alike, wide_array

@@ -13,10 +13,10 @@ import numpy as np
 
 from ..._support._caveats import LOWER_BOUND, Caveat
 from ...checkers.history import History
-from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load
 from ...errors import ParameterError
+from ...measure.latency import Latency
 from ...traffic.trace import RequestTrace
 from . import _legends, _theme
 from . import _style as style

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ..._support._steady_state import MIN_CHANGE
-from ...checkers.records import Latency
+from ...measure.latency import Latency
 from . import _style as style
 from ._records import Floats
 

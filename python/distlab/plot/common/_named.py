@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.latency import Latency
 from ...traffic.trace import RequestTrace
 from . import _arguments as given
 from . import _style as style

@@ -14,16 +14,14 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import savable
 from ..._support._latency_caveats import FEW, OVERDUE_MEDIANS
-from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.latency import Latency
+from ...measure.statuses import OK
 from ...traffic.trace import RequestTrace
 from ._sources import trace_of
 
 Floats = NDArray[np.float64]
-
-OK, FAIL, INFO = 0, 1, 2
-"""The codes in a workload's ``status`` column: succeeded, failed, and unknown outcome."""
 
 NO_NODE = 0xFFFF_FFFF
 """Sentinel for "no node", as in the ``peer`` column of a trace row that involves only one node."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load
+from ...measure.latency import Latency
 
 NO_TIME = (
     'No time has passed. If the cluster has not run yet, call cluster.run_for("1s") first. '

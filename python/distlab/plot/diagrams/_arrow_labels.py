@@ -17,7 +17,7 @@ from matplotlib.colors import to_rgb
 from matplotlib.text import Text
 from numpy.typing import NDArray
 
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from ..common import _style as style
 from ..common import _theme
 from ..common._records import Floats

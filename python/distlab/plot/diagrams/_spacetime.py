@@ -14,9 +14,9 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
+from ..._support._tables import counted
 from ...checkers import records
 from ...cluster.timeline import timed_faults, timeline_of
-from ...cluster.value_text import counted
 from ...cluster.words import Label
 from ...errors import DistlabError, ParameterError, ParameterTypeError
 from ..common import _arguments as given

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, cast
 import numpy as np
 
 from ..._support._expect import LIST, MAPPING, NONE, expect, instance_of
-from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.verdict import Classification, Verdict
 from ...errors import ParameterError
+from ...measure.statuses import STATUS
 from ...units import Duration
 from ..common import _arguments as given
 from ..common import _style as style

@@ -15,11 +15,12 @@ from ... import units
 from ..._support._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..._support._rules import Rules, not_with
 from ...checkers.history import History
-from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load as RunningLoad
 from ...cluster.workloads.workload import request_kinds
 from ...errors import ParameterError
+from ...measure.latency import Latency
+from ...measure.statuses import FAIL, INFO, OK
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._caveat_marks import caveats_of
@@ -27,7 +28,7 @@ from ..common._curves import Curve, Curves, sharing
 from ..common._empty import nothing_to_draw
 from ..common._latency import draw_statistic, omissions, quantile_text
 from ..common._named import is_load, named_loads
-from ..common._records import FAIL, INFO, OK, Floats, Load, rate, split_at
+from ..common._records import Floats, Load, rate, split_at
 from ..common._sources import history_of, latency_of, why_no_operations
 from ..common._style import Faults
 from ..common._text import literal_text

@@ -12,8 +12,9 @@ from typing import Any
 
 import numpy as np
 
+from ..._support._tables import counted
 from ...cluster.timeline import CHANGES
-from ...cluster.value_text import counted, value_text
+from ...cluster.value_text import value_text
 from ...errors import DistlabError
 from ._run import Run
 from ._scene import DELIVERS, Scene, Step

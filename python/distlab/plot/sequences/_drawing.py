@@ -10,7 +10,8 @@ from functools import partial
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
-from ...cluster.value_text import counted, duration_text
+from ..._support._tables import counted
+from ...cluster.value_text import duration_text
 from ..runs._connectivity import listed
 from ._arrows import LABEL, Arrows, inks_of, text_of, waves_of
 from ._in_force import MAX_FAULTS

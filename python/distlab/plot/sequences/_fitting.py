@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from itertools import chain, pairwise, product
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from ...errors._warn import warn
 from ...errors.assumption import AssumptionWarning
 from ..common import _style as style

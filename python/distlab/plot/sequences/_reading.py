@@ -14,8 +14,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
+from ..._support._tables import counted
 from ...cluster.steps import INTERRUPTED, ROLLED_BACK, Creators, Record, Wait, records_of
-from ...cluster.value_text import counted
 from ..runs._connectivity import listed
 from ._run import Run
 from ._scene import DELIVERS, Arrow, Call, Step

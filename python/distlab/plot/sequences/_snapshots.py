@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..._support._tables import counted
 from ...cluster.snapshot import Snapshot
-from ...cluster.value_text import MAX_ITEMS, counted, plain_message, value_text
+from ...cluster.value_text import MAX_ITEMS, plain_message, value_text
 from ...cluster.vocabulary import SNAPSHOT_MESSAGES
 from ._run import Run
 from ._scene import Arrow, Scene, Step

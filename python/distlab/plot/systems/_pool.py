@@ -11,13 +11,14 @@ from numpy.typing import NDArray
 
 from ... import units
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.statuses import FAIL, INFO
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._caveat_marks import caveats_of_workloads, write_below_panels
 from ..common._curves import Curve, Curves, runs_on, sharing
 from ..common._empty import nothing_to_draw
 from ..common._latency import draw_statistic
-from ..common._records import FAIL, INFO, FaultInterval, Floats, Load, rate, split_at
+from ..common._records import FaultInterval, Floats, Load, rate, split_at
 from ..common._text import literal_text
 from ..runs._node_load import BUSIEST, GROUPS, MAX_ROWS, draw_curves, draw_heat_map
 from ..runs._run import Run, fault_starts

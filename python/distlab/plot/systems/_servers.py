@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from ..common._records import Floats
 from ..runs._run import DOWN, UNRECORDED, Episode, Run
 

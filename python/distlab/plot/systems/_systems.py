@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ...checkers._history_columns import STATUS
+from ..._support._tables import counted
 from ...cluster import Cluster
-from ...cluster.value_text import counted
 from ...errors import ParameterTypeError
+from ...measure.statuses import STATUS
 from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count, thinned_period
 from ...systems._readable import ballot_text, short
 from ..common import _style as style

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...cluster.value_text import clock_text, counted, value_text
+from ..._support._tables import counted
+from ...cluster.value_text import clock_text, value_text
 from ...cluster.words import Label, Message, NodeState, Words
 from ..raft.words import WORDS as RAFT
 from .embedded_raft import RAFT_TIMERS, raft_messages

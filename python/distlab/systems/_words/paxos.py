@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from ...cluster.words import Label, Message, Words
 from .._machine_words import batch_text
 from ..raft.words import WORDS as RAFT

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...checkers._history_columns import STATUS
 from ...checkers.history import History
+from ...measure.statuses import STATUS
 
 __all__ = ["ProgramOps", "build_history"]
 

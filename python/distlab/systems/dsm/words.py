@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from ...cluster.value_text import MAX_CHARACTERS, counted, duration_text, size_text, value_text
+from ..._support._tables import counted
+from ...cluster.value_text import MAX_CHARACTERS, duration_text, size_text, value_text
 from ...cluster.vocabulary import NamedWords, outcome_text
 from ...cluster.words import Label, Message, NodeState
 from .._machine_words import variant

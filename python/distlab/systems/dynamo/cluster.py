@@ -11,7 +11,6 @@ import numpy as np
 from ... import units
 from ..._support._room import fits
 from ..._support._rules import Rule, Rules, harmless, needs, not_with, refused
-from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
 from ...cluster import Cluster, Traits
@@ -23,6 +22,7 @@ from ...cluster.nodes.portrait import NodeSummary, plain_portrait
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.statuses import STATUS
 from ...units import Duration, Rate
 from .._clients import awaited
 from .._limits import allow_recovery, identical, limited_names, narrow

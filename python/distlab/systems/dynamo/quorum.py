@@ -18,10 +18,10 @@ from ..._core import nanoseconds, quorum_trials
 from ..._support._room import fits
 from ..._support._rules import Rules, needs, not_with, refused
 from ..._support._tables import explanation, html_of
-from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError
 from ...errors.guesses import suggests_options
+from ...measure.latency import Latency
 from ...units import Duration, Rate
 from .votes import MAX_LISTED_REPLICAS, Availability, availability, checked_votes, minimal_quorums, tolerated_failures
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ... import _core
-from ...checkers._history_columns import OK, STATUS
+from ...measure.statuses import OK, STATUS
 
 __all__ = ["with_replaced"]
 

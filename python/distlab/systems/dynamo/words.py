@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ...cluster.value_text import clock_text, counted, value_text
+from ..._support._tables import counted
+from ...cluster.value_text import clock_text, value_text
 from ...cluster.vocabulary import outcome_text
 from ...cluster.words import Label, Message, NodeState, Words, filled
 from .._machine_words import variant

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import _core, units
-from ...checkers._history_columns import OK
+from ...measure.statuses import OK
 from .client import GfsOp
 
 if TYPE_CHECKING:

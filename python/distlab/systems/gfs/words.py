@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ...cluster.value_text import MAX_CHARACTERS, counted, names_text, size_text, value_text
+from ..._support._tables import counted
+from ...cluster.value_text import MAX_CHARACTERS, names_text, size_text, value_text
 from ...cluster.vocabulary import outcome_text
 from ...cluster.words import Label, Message, NodeState, Words, filled
 from .._machine_words import batch_text, variant

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from ..._support._steady_state import Samples, mean_interval, quantile_interval, replication_interval
 from ...checkers._settling import is_steady_from, settling
-from ...checkers.records import Latency
+from ...measure.latency import Latency
 
 Floats = NDArray[np.float64]
 

@@ -15,11 +15,11 @@ from ..._parallel._batches import Work
 from ..._parallel._runner import HERE, Runner
 from ..._support._process import cores
 from ..._support._room import fits, free_size
-from ...checkers.records import Latency
 from ...cluster.hardware import machine_of
 from ...cluster.network import Disk
 from ...cluster.workloads.workload import Load
 from ...distributions import Distribution, Exponential
+from ...measure.latency import Latency
 from .cluster import FIRST_CLIENT, LoadBalancer
 from .nodes import mean_of
 

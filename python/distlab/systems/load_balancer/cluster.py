@@ -13,7 +13,7 @@ from numpy.typing import ArrayLike
 
 from ... import units
 from ..._support._rules import Rule, Rules, needs, not_with, refused
-from ...checkers.records import table
+from ..._support._tables import table
 from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
 from ...cluster.faults.scenarios import Limit

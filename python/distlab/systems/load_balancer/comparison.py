@@ -17,7 +17,7 @@ from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
 from ..._support._caveats import NO_STEADY_STATE, Caveat, reported
 from ..._support._rules import Rules, harmless
-from ...checkers.records import table
+from ..._support._tables import table
 from ...cluster.hardware import default_to
 from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._support._room import fits
-from ...checkers.records import table
+from ..._support._tables import table
 from ...frames import Columns
 from ...traffic.trace import RequestTrace
 from ._estimates import QUANTITIES, latencies, over_seeds, statistics, timeouts

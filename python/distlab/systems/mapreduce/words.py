@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from ...cluster.vocabulary import outcome_text
 from ...cluster.words import Label, Message
 from ..gfs.words import WORDS as GFS

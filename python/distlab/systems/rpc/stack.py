@@ -9,9 +9,9 @@ import numpy as np
 
 from ... import units
 from ..._compat._saved import Savable, savable
-from ..._support._tables import explanation
+from ..._support._tables import explanation, table
 from ...checkers._trace_gaps import Gap
-from ...checkers.records import Trace, table
+from ...checkers.records import Trace
 
 __all__ = ["LAYERS", "CallStack", "Layer", "traced"]
 

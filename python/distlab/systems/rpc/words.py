@@ -7,8 +7,9 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from ..._support._tables import counted
 from ...cluster.packet_words import NETWORK_STACK, SEGMENTS, TCP_TIMERS
-from ...cluster.value_text import counted, plain_message, size_text, value_text
+from ...cluster.value_text import plain_message, size_text, value_text
 from ...cluster.vocabulary import outcome_text
 from ...cluster.words import Label, Message, Words
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...checkers._history_columns import STATUS
+from ...measure.statuses import STATUS
 from ...plot.common._latency import quantile_text
 from ...plot.common._records import FaultInterval, Load
 from ...plot.common._style import duration

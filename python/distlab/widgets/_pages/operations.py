@@ -10,8 +10,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ...checkers._history_columns import STATUS
 from ...checkers.history import History
+from ...measure.statuses import STATUS
 from ...plot.common._style import duration
 from .page import Html, join, note, row, shorten, table, tag, wide_row
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.value_text import counted
+from ..._support._tables import counted
 from .drawing import CHARACTER, Point, arrow, diagram, fit, hue
 from .page import Html, fragment, join, note, tag
 

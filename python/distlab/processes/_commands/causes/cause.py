@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from ....cluster.value_text import counted
+from ...._support._tables import counted
 
 Stop = Literal["limit", "interrupted", "not repeatable", "too many switches", "changes files"]
 
