@@ -11,7 +11,7 @@ from . import widgets as widgets
 from ._core import Context as Context
 from ._core import View as View
 from ._core import __version__ as __version__
-from ._support._caveats import Caveat as Caveat
+from .measure.caveats import Caveat as Caveat
 from .checkers.broadcast import BroadcastReport as BroadcastReport
 from .checkers.broadcast import BroadcastVerdict as BroadcastVerdict
 from .checkers.broadcast import check_broadcast as check_broadcast
@@ -50,8 +50,8 @@ from .cluster.hardware import Hardware as Hardware  # common
 from .cluster.network import Disk as Disk  # common
 from .cluster.network import Network as Network  # common
 from .cluster.nodes.node import Node as Node  # common
-from .cluster.capacity.result import Capacity as Capacity
-from .cluster.nodes.node_load import NodeLoad as NodeLoad
+from .measure.capacity.result import Capacity as Capacity
+from .measure.node_load import NodeLoad as NodeLoad
 from .cluster.faults.plan import Plan as Plan  # common
 from .cluster.nodes.portrait import LogSummary as LogSummary
 from .cluster.nodes.portrait import NodeSummary as NodeSummary
@@ -68,9 +68,9 @@ from .cluster.workloads.workload import Hotspot as Hotspot
 from .cluster.workloads.workload import Keys as Keys
 from .cluster.workloads.workload import Latest as Latest
 from .cluster.workloads.workload import Load as Load
-from .cluster.workloads.load_summary import LoadSummary as LoadSummary
-from .cluster.workloads.path import PathPart as PathPart
-from .cluster.workloads.path import RequestPath as RequestPath
+from .measure.load_summary import LoadSummary as LoadSummary
+from .measure.path import PathPart as PathPart
+from .measure.path import RequestPath as RequestPath
 from .cluster.workloads.workload import Sequential as Sequential
 from .cluster.workloads.workload import UniformKeys as UniformKeys
 from .cluster.workloads.workload import Workload as Workload  # common

@@ -32,24 +32,25 @@ __all__ = [
 
 _PREFIX = "distlab."
 
-PACKAGES = {"checkers": "judging", "processes._commands": "experiments._commands", "traffic": "cluster.arrivals"}
+PACKAGES = {
+    "checkers": "judging",
+    "measure.capacity": "cluster.capacity",
+    "processes._commands": "experiments._commands",
+    "traffic": "cluster.arrivals",
+}
 """The part of a key that stands for a package, with all modules in it."""
 
 _FOLDERS = {
     ("_compat", ""): "_saved _setting",
     ("_parallel", "experiments"): "_executors _payload _progress _workers",
-    ("_support", ""): (
-        "_expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _steady_state _tables"
-    ),
+    ("_support", ""): ("_expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _tables"),
     ("cluster.faults", "cluster"): (
         "_durations _verbs delta_debugging event_schedule fault_effects lying plan scenarios tolerance variations "
         "watching"
     ),
-    ("cluster.nodes", "cluster"): (
-        "_context_use consensus inspection node node_load portrait programs remembering state_view"
-    ),
+    ("cluster.nodes", "cluster"): ("_context_use consensus inspection node portrait programs remembering state_view"),
     ("cluster.replay", "cluster"): "journal patches source",
-    ("cluster.workloads", "cluster"): "load_summary operation requests workload",
+    ("cluster.workloads", "cluster"): "operation requests workload",
     ("experiments.pytest", "experiments"): (
         "_alarm _plugin_cache _plugin_items _plugin_runs _plugin_seeds _plugin_session artifacts"
     ),
@@ -61,6 +62,8 @@ _FOLDERS = {
         "storytelling strategies swarm"
     ),
     ("experiments.sweeps", "experiments"): "_checkpoint _keys _rows elections sweep volumes",
+    ("measure", "cluster"): "load_summary node_load",
+    ("measure", "cluster.workloads"): "availability breakdown path",
     ("plot.common", "plot"): "_bars _heatmap _records _sweep",
     ("plot.diagrams", "plot"): "_spacetime",
     ("plot.memory", "plot"): "_emat _memory _mmu_comparison _page_walk _paging",
@@ -87,6 +90,10 @@ MODULES = {
         for name in names.split()
     },
     **{module: module.rpartition(".")[0] for module in _UNNAMED.split()},
+    "measure.caveats": "_support._caveats",
+    "measure.latency:Latency": "judging.records",
+    "measure.steady_state": "_steady_state",
+    "measure.warm_up": "judging._settling",
 }
 """The first part of the keys of a module, or of one class or function if the row is for ``module:name``."""
 

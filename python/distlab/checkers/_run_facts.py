@@ -13,7 +13,7 @@ from ..measure.statuses import STATUS
 from ._history_sources import READS
 
 if TYPE_CHECKING:
-    from .._support._caveats import Caveat
+    from ..measure.caveats import Caveat
     from .history import History
 
 __all__ = ["RunFacts", "has_siblings", "lacks_writes"]

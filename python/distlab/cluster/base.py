@@ -27,7 +27,6 @@ from ..errors._warn import OneCall
 from ..errors.guesses import explains_options, suggests_options
 from ..units import Duration
 from .by_hand import ByHand
-from .capacity.method import Measured
 from .clients.method import OwnWorkloads
 from .faults._durations import in_nanoseconds
 from .faults.disk_errors import refuse_disk_errors
@@ -62,6 +61,7 @@ from .tasks import hidden_names, list_methods
 from .timing import Timed, initial_attributes
 from .traits import Traits
 from .wiring import Wiring
+from .workloads.capacity import Measured
 from .workloads.operation import Op
 from .workloads.requests import bound_request, is_named, own_protocol_errors
 from .workloads.workload import Load, Workload

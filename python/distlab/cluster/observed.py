@@ -13,22 +13,22 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 import numpy as np
 
 from .. import units
-from .._support._caveats import Caveat, scope_of
 from ..checkers._history_sources import accessed_keys
 from ..checkers._trace_gaps import CLEARED, LEVELS, SUMMARY_KINDS, Gap
 from ..checkers.history import History
 from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
+from ..measure.breakdown import Explain
+from ..measure.caveats import Caveat, scope_of
+from ..measure.node_load import NodeLoad
+from ..measure.path import breakdown_of
+from ..measure.run_caveats import of_all_workloads
 from ..units import Duration
 from .interface import ClusterInterface
-from .nodes.node_load import NodeLoad
 from .nodes.portrait import LogSummary, NodeSummary, plain_portrait
 from .options import TraceLevel
 from .workloads._changes import change_times
-from .workloads.breakdown import Explain
-from .workloads.path import breakdown_of
-from .workloads.run_caveats import of_all_workloads
 from .workloads.workload import Load
 
 if TYPE_CHECKING:

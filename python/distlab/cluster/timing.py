@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
 from .._core import nanoseconds
-from .._support._caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import explains_options, suggests_options
+from ..measure.caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..units import Duration
 from .faults import watching
 from .faults.injection import Schedule

@@ -13,22 +13,14 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from .. import units
-from .._support import _latency_caveats as doubts
-from .._support._caveats import Caveat, RunResult, note, reported
-from .._support._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
-from ..checkers._settling import (
-    AMBIGUOUS,
-    MAY_INCLUDE_WARM_UP,
-    Settling,
-    of_plain_values,
-    settling,
-    start_up_end,
-    unsteady_caveat,
-)
 from ..errors import ParameterError, ParameterTypeError, WarningScope
 from ..errors.guesses import missing_attribute
 from ..errors.vacuous import QUIET, quietly
+from . import latency_caveats as doubts
+from .caveats import Caveat, RunResult, note, reported
 from .statuses import STATUS
+from .steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
+from .warm_up import AMBIGUOUS, MAY_INCLUDE_WARM_UP, Settling, of_plain_values, settling, start_up_end, unsteady_caveat
 
 __all__ = ["Latency"]
 

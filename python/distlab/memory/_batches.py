@@ -8,16 +8,8 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._support._caveats import NO_STEADY_STATE, Caveat
-from .._support._steady_state import (
-    MAX_FILLING,
-    MIN_CHANGE,
-    MIN_SAMPLES,
-    Interval,
-    before_outage,
-    mean_interval,
-    warm_up,
-)
+from ..measure.caveats import NO_STEADY_STATE, Caveat
+from ..measure.steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, Interval, before_outage, mean_interval, warm_up
 
 FILLING_TLB = "the steady EMAT includes the misses of a TLB that was still filling; replay a longer trace, or twice"
 FILLING_MEMORY = (

@@ -13,12 +13,12 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support._caveats import reported
 from .._support._room import range_fits
 from .._support._rules import Rule, Rules
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
+from ..measure.caveats import reported
 from . import _arguments as arguments
 from ._batches import batch_count, batches_of, steady_caveats, steady_state
 from ._custom_policies import Policy, has_custom_policy, native_mmu

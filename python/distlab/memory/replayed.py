@@ -12,10 +12,10 @@ from numpy.typing import NDArray
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support._caveats import reported
-from .._support._steady_state import MIN_CHANGE, confidence_level
 from .._support._tables import table
 from ..errors import ParameterError
+from ..measure.caveats import reported
+from ..measure.steady_state import MIN_CHANGE, confidence_level
 from ._arguments import show_number
 from ._batches import FILLING_TLB, FIRST_PHASE, Batches, steady_caveats, steady_interval, steady_state
 from .access_time import _FAULT_RATES, _looks_like_a_time

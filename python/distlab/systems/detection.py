@@ -8,11 +8,11 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from .._support._caveats import Caveat, reported
-from .._support._steady_state import MIN_CHANGE
 from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster, Traits
 from ..frames import Columns
+from ..measure.caveats import Caveat, reported
+from ..measure.steady_state import MIN_CHANGE
 from ..units import number_text
 from ._past import columns_of
 

@@ -27,9 +27,9 @@ from ..cluster.workload_options import (
     workload_method,
     workload_of,
 )
-from ..cluster.workloads.availability import allowance_ns
 from ..cluster.workloads.workload import Load
 from ..errors import ParameterError
+from ..measure.availability import allowance_ns
 from ..units import Duration
 from ._past import columns_of
 from ._words.mutual_exclusion import WORDS

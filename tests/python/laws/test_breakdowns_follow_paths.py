@@ -9,8 +9,8 @@ from collections import Counter
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.causes import causes_during, legs_of
-from distlab.cluster.workloads.ranking import Ranking
+from distlab.measure.causes import causes_during, legs_of
+from distlab.measure.ranking import Ranking
 from distlab.systems.joined.milestones import RequestLog, Stage
 from distlab.systems.joined.spans import Spans
 from support import catalogue

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._support import _caveats
+from distlab.measure import caveats as _caveats
 from support.catalogue import IGNORE_WARNINGS, SYSTEMS, WITH_WORKLOAD, cells, load_of, loaded, start
 from support.readers import ask
 from support.tiers import slow

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.causes import legs_of
+from distlab.measure.causes import legs_of
 from distlab.plot.diagrams._contents import payloads_of
 from distlab.plot.sequences._run import Run
 from support import catalogue

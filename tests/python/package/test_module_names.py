@@ -57,6 +57,9 @@ assert not hasattr(dl.cluster, "plan") and not hasattr(dl.plot, "_history") and 
         ("portrait", "Portrait", dl.NodeSummary),
         ("cluster.portrait", "LogPortrait", dl.LogSummary),
         ("judging.history", "History", dl.History),
+        ("checkers.records", "Latency", dl.Latency),
+        ("judging.records", "Latency", dl.Latency),
+        ("cluster.workloads.load_summary", "LoadSummary", dl.LoadSummary),
         ("cluster.arrivals.rates", "Ramp", dl.Ramp),
         ("cluster.faults", "Hazard", dl.Hazard),
         ("experiments.sweep", "Sweep", dl.Sweep),
@@ -85,6 +88,8 @@ def test_each_row_of_the_tables_leads_to_a_present_module():
 
 def test_the_old_name_of_a_module_is_the_same_module():
     for present, old in MODULES.items():
+        if ":" in present:  # one class has left the module
+            continue
         if not present.startswith(f"{old}.") or present.count(".") > old.count(".") + 1:
             assert import_module(f"distlab.{old}") is import_module(f"distlab.{present}")
     assert import_module("distlab.judging.history") is import_module("distlab.checkers.history")

@@ -269,7 +269,8 @@ def test_save_returns_the_path_if_the_bytes_are_not_wanted_or_do_not_fit(tmp_pat
 @catalogue.IGNORE_WARNINGS
 @pytest.mark.parametrize("name", ["LoadBalancer", "Raft", "cache>Raft", "queue>Chain"])
 def test_a_summary_from_blocks_equals_the_one_in_memory(name, monkeypatch):
-    from distlab.cluster.workloads import scanned_summary, workload
+    from distlab.cluster.workloads import workload
+    from distlab.measure import scanned_summary
 
     for seed in range(scaled(2, 40)):
         draw = random.Random(f"{name} {seed}")

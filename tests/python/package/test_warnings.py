@@ -10,10 +10,10 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._support._caveats import collected
 from distlab._support._rules import Rules, needs, not_with, refused
 from distlab.errors import warn
 from distlab.errors.vacuous import quietly
+from distlab.measure.caveats import collected
 from support.paths import ROOT
 
 

@@ -13,8 +13,8 @@ import pytest
 from matplotlib.colors import to_hex
 
 import distlab as dl
-from distlab._support._caveats import Caveat
-from distlab.cluster.workloads import run_caveats
+from distlab.measure import run_caveats
+from distlab.measure.caveats import Caveat
 from distlab.plot.common._records import split_at
 from distlab.plot.common._style import PALETTE
 from support import legible

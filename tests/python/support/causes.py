@@ -5,7 +5,7 @@ from collections import Counter
 from itertools import pairwise
 
 from distlab.cluster.steps import records_of
-from distlab.cluster.workloads.causes import causes_among, legs_of
+from distlab.measure.causes import causes_among, legs_of
 
 
 def causes_of(cluster):

@@ -22,15 +22,19 @@ MOVED = {
     "_sets": "_usercode.sorted_sets",
     "_shared_lists": "_usercode.shared_lists",
     "_sorted_sets": "_usercode.sorted_sets",
+    "_support._steady_state": "measure.steady_state",
     "_watchdog": "_usercode.watchdog",
     "bank": "systems.bank",
     "by_hand": "cluster.by_hand",
     "causal": "checkers.causality",
+    "checkers._settling": "measure.warm_up",
     "cli.testing.progress": "_parallel._progress",
     "cli.testing.servers.requests": "cli.testing.servers.clients",
+    "cluster.nodes.node_load": "measure.node_load",
     "cluster.payloads": "cluster.replay.repeating",
     "commitment": "systems.commitment",
     "cluster.provocation": "cluster.faults.scenarios",
+    "cluster.workloads.load_summary": "measure.load_summary",
     "compaction": "systems.raft.compaction",
     "counterexample": "exploring.counterexample",
     "data": "samples",
@@ -70,6 +74,7 @@ MOVED = {
 """The present name of each module that has moved, unless its old name is a key. Those in a package move with it."""
 
 RENAMED = {
+    "checkers.records": {"Latency": "distlab.measure.latency:Latency"},
     "cluster.faults": {
         "Hazard": "distlab.cluster.faults.injection:Hazard",
         "Schedule": "distlab.cluster.faults.injection:Schedule",

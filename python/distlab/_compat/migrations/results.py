@@ -6,12 +6,12 @@ import math
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ..._support._caveats import Caveat
-from ..._support._latency_caveats import bound_caveat
-from ...checkers._settling import unsteady_caveat
 from ...cluster.network import Disk, Network
 from ...cluster.workloads.workload import Workload
 from ...frames import Columns
+from ...measure.caveats import Caveat
+from ...measure.latency_caveats import bound_caveat
+from ...measure.warm_up import unsteady_caveat
 from .._saved import _ITEMS
 from . import Parts, step
 from .clusters import renamed

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ... import units
 from ..._support._room import fits
 from ...errors import ParameterError, UnknownNode
+from ...measure.availability import deadline_of_costs_ns
 from ..nodes.inspection import role_of
-from ..workloads.availability import deadline_of_costs_ns
 from ..workloads.workload import Load
 
 if TYPE_CHECKING:

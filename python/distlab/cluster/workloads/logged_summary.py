@@ -8,13 +8,13 @@ import numpy as np
 
 from ... import units
 from ..._core import nanoseconds
-from ..._support._caveats import collected
 from ...errors import ParameterError, ParameterTypeError
 from ...frames import Table
+from ...measure.availability import MIN_DEADLINE_NS, Window
+from ...measure.caveats import collected
+from ...measure.load_summary import LoadSummary, Source, summarize
 from ...traffic.trace import RequestTrace
 from ...units import Duration
-from .availability import MIN_DEADLINE_NS, Window
-from .load_summary import LoadSummary, Source, summarize
 from .workload import Load
 
 _COMPARED = ("throughput", "mean", "p50", "p99")

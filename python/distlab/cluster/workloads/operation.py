@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import units
 from ..._keys import PickledByKey
-from .path import RequestPath, path_of
+from ...measure.path import RequestPath, path_of
 
 if TYPE_CHECKING:
     from ..base import Cluster

@@ -19,7 +19,6 @@ from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
 from ..._keys import PickledByKey
-from ..._support._caveats import Caveat, scope_of
 from ..._support._exports import batches, decoded
 from ..._support._room import collected, has_room
 from ..._support._rules import Rule, Rules
@@ -28,19 +27,20 @@ from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import missing_attribute, suggests_options
 from ...frames import Coded, data_frame
+from ...measure.availability import Window, default_deadline_ns
+from ...measure.caveats import Caveat, scope_of
 from ...measure.latency import Latency
+from ...measure.load_summary import LoadSummary, Source, start_up_ns, summarize
+from ...measure.path import RequestPath
+from ...measure.ranking import Ranking
+from ...measure.run_caveats import may_have_caveats, run_caveats
+from ...measure.scanned_summary import Scan, thinned
 from ...measure.statuses import STATUS
 from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
 from ...units import Duration, Rate
-from .availability import Window, default_deadline_ns
-from .load_summary import LoadSummary, Source, start_up_ns, summarize
 from .operation import Op
-from .path import RequestPath
-from .ranking import Ranking
-from .run_caveats import may_have_caveats, run_caveats
-from .scanned_summary import Scan, thinned
 
 if TYPE_CHECKING:
     from ..base import Cluster

@@ -18,10 +18,10 @@ from typing import IO, Any, Self
 from ... import units
 from ..._compat.migrations import upgrade
 from ..._core import __version__
-from ..._support._caveats import Caveat
 from ..._support._platform import HAS_FILE_LOCKS, sync_file
 from ..._usercode.digests import identity_of, name_of
 from ...errors import ParameterError, SaveFileError, warn
+from ...measure.caveats import Caveat
 from ._keys import keys_of
 from ._rows import Row
 

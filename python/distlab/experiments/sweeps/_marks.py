@@ -7,9 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from ..._support._caveats import Caveat, Reading, RunResult, is_latency, reported
 from ...errors import WarningScope
 from ...frames import Columns, Table
+from ...measure.caveats import Caveat, Reading, RunResult, is_latency, reported
 
 
 def marks_of(

@@ -16,10 +16,10 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import nanoseconds
-from ..._support._caveats import NO_STEADY_STATE
-from ..._support._latency_caveats import MIN_UNSUCCESSFUL
-from ..._support._steady_state import order_interval, replication_interval
 from ...errors import ParameterError
+from ...measure.caveats import NO_STEADY_STATE
+from ...measure.latency_caveats import MIN_UNSUCCESSFUL
+from ...measure.steady_state import order_interval, replication_interval
 
 if TYPE_CHECKING:
     from .sweep import Sweep

@@ -12,10 +12,10 @@ from ... import units
 from ..._parallel._batches import Work
 from ..._parallel._payload import is_data
 from ..._parallel._workers import WorkerDied
-from ..._support._caveats import Caveat, collected
-from ...cluster.workloads.availability import COMMON_DEADLINE_NS
 from ...cluster.workloads.workload import Load
 from ...errors._warn import KeptWarnings, Notice, issue
+from ...measure.availability import COMMON_DEADLINE_NS
+from ...measure.caveats import Caveat, collected
 from ._marks import marks_of
 from ._results import WITHOUT_FAILURES
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._support._caveats import NO_STEADY_STATE
-from ..._support._steady_state import replication_interval
 from ...errors import ParameterError
 from ...frames import Table, wide_array
+from ...measure.caveats import NO_STEADY_STATE
+from ...measure.steady_state import replication_interval
 from ._marks import MarkedTable
 from ._results import ERROR, NO_VALUE, Runs, default_result, result_named, value_texts
 

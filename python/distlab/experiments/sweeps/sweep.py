@@ -19,7 +19,6 @@ from ... import units
 from ..._parallel._batches import Done, Work
 from ..._parallel._executors import checked
 from ..._parallel._runner import HERE, Runner, seed_list
-from ..._support._caveats import NO_STEADY_STATE, Caveat
 from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, TEXT, expect
 from ..._support._room import fits
 from ..._support._rules import Rules, needs, refused
@@ -27,6 +26,7 @@ from ..._support._tables import table
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import suggests_options
 from ...frames import Columns, Table, alike, wide_array
+from ...measure.caveats import NO_STEADY_STATE, Caveat
 from ._checkpoint import Checkpoint
 from ._grid import Experiment, grid_of, reject_collisions, takes_seed
 from ._marks import MarkedColumns

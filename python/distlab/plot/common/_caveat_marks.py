@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._support._caveats import LOWER_BOUND, Caveat
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load
 from ...errors import ParameterError
+from ...measure.caveats import LOWER_BOUND, Caveat
 from ...measure.latency import Latency
 from ...traffic.trace import RequestTrace
 from . import _legends, _theme

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from ..._support._caveats import Caveat, collected
+from ...measure.caveats import Caveat, collected
 from . import _caveat_marks, _legends, _theme
 from . import _style as style
 from ._series import DASHES

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._support._steady_state import MIN_CHANGE
 from ...measure.latency import Latency
+from ...measure.steady_state import MIN_CHANGE
 from . import _style as style
 from ._records import Floats
 

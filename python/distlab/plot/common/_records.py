@@ -13,10 +13,10 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._compat._saved import savable
-from ..._support._latency_caveats import FEW, OVERDUE_MEDIANS
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
 from ...measure.latency import Latency
+from ...measure.latency_caveats import FEW, OVERDUE_MEDIANS
 from ...measure.statuses import OK
 from ...traffic.trace import RequestTrace
 from ._sources import trace_of

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import nanoseconds
-from ..._support._caveats import BOUND_KINDS, LOWER_BOUND
 from ..._support._expect import NONE, TEXT, expect, instance_of
 from ..._support._rules import Rule, Rules
 from ...errors import ParameterError
@@ -28,6 +27,7 @@ from ...experiments.sweeps._results import (
     value_indices,
     value_texts,
 )
+from ...measure.caveats import BOUND_KINDS, LOWER_BOUND
 from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw

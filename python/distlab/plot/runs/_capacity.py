@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ... import units
-from ..._support._steady_state import MIN_CHANGE
-from ...cluster.capacity.result import Capacity, figure_text
 from ...errors import ParameterTypeError
+from ...measure.capacity.result import Capacity, figure_text
+from ...measure.steady_state import MIN_CHANGE
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._curves import sharing

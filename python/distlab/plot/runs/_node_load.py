@@ -9,8 +9,8 @@ import numpy as np
 
 from ... import units
 from ...cluster.base import Cluster
-from ...cluster.nodes.node_load import AVERAGES, NO_SERVICE, NO_SIZES, QUANTITIES, NodeLoad
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.node_load import AVERAGES, NO_SERVICE, NO_SIZES, QUANTITIES, NodeLoad
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._bars import shortened

@@ -7,7 +7,7 @@ from functools import cache
 
 from ..._core import Causes
 from ...cluster.steps import records_of
-from ...cluster.workloads.causes import HOLDER, Owner, causes_among
+from ...measure.causes import HOLDER, Owner, causes_among
 from ._run import Run
 from ._scene import Arrow, Call, Scene, Step
 

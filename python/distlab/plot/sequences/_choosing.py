@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection, Hashable, Iterator
 from itertools import chain
 
 from ..._core import Causes, Scope
-from ...cluster.workloads.breakdown import ADVICE
-from ...cluster.workloads.causes import UNATTRIBUTED
+from ...measure.breakdown import ADVICE
+from ...measure.causes import UNATTRIBUTED
 from ._reading import note_losses
 from ._run import Run
 from ._scene import DOWN, Arrow, Band, Call, Scene, Span, Step

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from ...cluster.workloads.causes import Owner
+from ...measure.causes import Owner
 from ._run import Run
 from ._scene import Arrow, Scene
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from ..._core import Scope
 from ...cluster.steps import Record
 from ...cluster.words import Label, Tone
-from ...cluster.workloads.causes import Owner
+from ...measure.causes import Owner
 
 DOWN, PAUSED = "down", "paused"
 

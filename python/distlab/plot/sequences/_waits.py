@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from ..._core import Causes, Scope
 from ...cluster.value_text import duration_text, value_text
-from ...cluster.workloads.causes import (
+from ...measure.causes import (
     DISK,
     LOCK,
     PROCESSOR,

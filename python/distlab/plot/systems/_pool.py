@@ -27,7 +27,7 @@ from ._servers import commanded_faults
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from ...cluster.nodes.node_load import NodeLoad
+    from ...measure.node_load import NodeLoad
     from ...systems.load_balancer import LoadBalancer
 
 PANELS = ("outcomes", "latency", "requests", "queue_length", "utilization", "served")

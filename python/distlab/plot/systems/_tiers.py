@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.patches import StepPatch
 
-    from ...cluster.nodes.node_load import NodeLoad
+    from ...measure.node_load import NodeLoad
     from ...systems.joined import System
 
 PANELS = {

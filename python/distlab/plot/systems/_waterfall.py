@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ...cluster.workloads.breakdown import (
+from ...cluster.workloads.workload import Load
+from ...errors import ParameterError, ParameterTypeError
+from ...measure.breakdown import (
     INSIDE,
     LOST,
     NETWORK,
@@ -23,9 +25,7 @@ from ...cluster.workloads.breakdown import (
     total,
     uses_of,
 )
-from ...cluster.workloads.load_summary import LoadSummary
-from ...cluster.workloads.workload import Load
-from ...errors import ParameterError, ParameterTypeError
+from ...measure.load_summary import LoadSummary
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._bars import shortened

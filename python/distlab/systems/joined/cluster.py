@@ -31,11 +31,11 @@ from ...cluster.options import ClusterOptions
 from ...cluster.originals import Original
 from ...cluster.placement import OTHERS
 from ...cluster.workload_options import Clients
-from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
 from ...errors import LiveError, NoEffectWarning, ParameterError, ParameterTypeError, UnexplorableError, warn
 from ...errors.vacuous import quietly
+from ...measure.breakdown import Explain
 from ...units import Duration
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ...cluster.workloads.breakdown import ACTIVITIES, ADVICE, INSIDE, Breakdown, Times, is_unattributed
-from ...cluster.workloads.causes import causes_during, legs_of
 from ...cluster.workloads.operation import Op
-from ...cluster.workloads.ranking import Ranking
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.breakdown import ACTIVITIES, ADVICE, INSIDE, Breakdown, Times, is_unattributed
+from ...measure.causes import causes_during, legs_of
+from ...measure.ranking import Ranking
 from .graph import calls_of, groups_of
 from .records import Integers, requests_of
 from .spans import Spans

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
 from ...cluster.faults.fault_spans import fault_spans
-from ...cluster.workloads.breakdown import INSIDE, LOST, NETWORK, RETRIES, WAITING, WORK
-from ...cluster.workloads.causes import Owner, causes_during
 from ...errors import ParameterError
+from ...measure.breakdown import INSIDE, LOST, NETWORK, RETRIES, WAITING, WORK
+from ...measure.causes import Owner, causes_during
 from ..load_balancer import LoadBalancer
 from ..load_balancer.client import reply_fields
 from .milestones import NO_OPERATION, Call, RequestLog, Stage, calls_in

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ...cluster.workloads.breakdown import NETWORK, RETRIES, WAITING, WORK
+from ...measure.breakdown import NETWORK, RETRIES, WAITING, WORK
 from .milestones import Call, Milestone, Stage, add_to_calls
 
 CALLING, HELD_WORK = "calling", "held work"

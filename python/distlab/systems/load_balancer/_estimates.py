@@ -9,9 +9,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._support._steady_state import Samples, mean_interval, quantile_interval, replication_interval
-from ...checkers._settling import is_steady_from, settling
 from ...measure.latency import Latency
+from ...measure.steady_state import Samples, mean_interval, quantile_interval, replication_interval
+from ...measure.warm_up import is_steady_from, settling
 
 Floats = NDArray[np.float64]
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from ... import units
-from ..._support._steady_state import MIN_SAMPLES
+from ...measure.steady_state import MIN_SAMPLES
 
 if TYPE_CHECKING:
     from .measurements import Measured

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
-from ..._support._caveats import NO_STEADY_STATE, Caveat, reported
 from ..._support._rules import Rules, harmless
 from ..._support._tables import table
 from ...cluster.hardware import default_to
@@ -25,6 +24,7 @@ from ...distributions import moments
 from ...errors import ParameterError, ParameterTypeError, WarningScope
 from ...errors.guesses import suggests_options
 from ...frames import Columns
+from ...measure.caveats import NO_STEADY_STATE, Caveat, reported
 from ...queueing.prediction import Prediction
 from ...traffic.trace import TraceSource, trace_of
 from ._estimates import QUANTITIES, WARM_UP, combined, is_steady, of_run

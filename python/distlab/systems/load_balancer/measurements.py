@@ -13,13 +13,13 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import World
-from ..._support._caveats import NO_STEADY_STATE, Caveat, reported, scope_of
-from ..._support._steady_state import MAX_FILLING
 from ...cluster.hardware import UNUSUAL
-from ...cluster.nodes.busy_time import busy_fractions
-from ...cluster.workloads.availability import allowance_ns
 from ...distributions import Constant, upper_quantile_ns
 from ...errors import ParameterError
+from ...measure.availability import allowance_ns
+from ...measure.busy_time import busy_fractions
+from ...measure.caveats import NO_STEADY_STATE, Caveat, reported, scope_of
+from ...measure.steady_state import MAX_FILLING
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
 from ...units import Duration

@@ -23,11 +23,11 @@ from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
-from ...cluster.workloads.availability import allowance_ns
 from ...cluster.workloads.workload import Load
 from ...distributions import distribution, upper_quantile_ns
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration
+from ...measure.availability import allowance_ns
 from ...units import Duration
 from .._clients import NodeHandle
 from ..sizes import KEY_ENTRIES, client_names, new_clients

@@ -23,9 +23,9 @@ from ...cluster.options import ClusterOptions
 from ...cluster.placement import OTHERS
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
-from ...cluster.workloads.availability import allowance_ns
 from ...cluster.workloads.workload import YCSB, Load
 from ...errors import ParameterError, ParameterTypeError
+from ...measure.availability import allowance_ns
 from ...units import Duration
 from .._limits import allow_recovery, positive_span
 from ..sizes import (

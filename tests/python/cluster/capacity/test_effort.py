@@ -3,8 +3,8 @@
 import pytest
 
 import distlab as dl
-from distlab.cluster.capacity.loads import ClosedLoop
-from distlab.cluster.capacity.search import FINE
+from distlab.measure.capacity.loads import ClosedLoop
+from distlab.measure.capacity.search import FINE
 
 
 @pytest.mark.thorough

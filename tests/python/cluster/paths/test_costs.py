@@ -6,7 +6,7 @@ import tracemalloc
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.causes import Periods, causes_during
+from distlab.measure.causes import Periods, causes_during
 from distlab.systems.joined.spans import Spans
 from support import catalogue
 from support.catalogue import IGNORE_WARNINGS

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._support._steady_state import replication_interval, warm_up
+from distlab.measure.steady_state import replication_interval, warm_up
 
 
 def raft_load(start=0, **options):

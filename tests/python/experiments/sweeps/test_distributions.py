@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._support._steady_state import order_interval
+from distlab.measure.steady_state import order_interval
 
 
 def swept(experiment, **options):

@@ -5,7 +5,7 @@ import math
 import pytest
 
 import distlab as dl
-from distlab.cluster.capacity.loads import Point
+from distlab.measure.capacity.loads import Point
 from support import legible
 
 plt = pytest.importorskip("matplotlib.pyplot")

@@ -9,7 +9,7 @@ from itertools import pairwise
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.causes import causes_among
+from distlab.measure.causes import causes_among
 from distlab.plot.sequences import _attribution, _describing, _drawing, _reading
 from distlab.plot.sequences._fitting import laid_out
 from distlab.plot.sequences._run import Run

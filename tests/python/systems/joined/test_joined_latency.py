@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.cluster.workloads.breakdown import total
+from distlab.measure.breakdown import total
 from distlab.systems.joined import latency
 from distlab.systems.joined.spans import Spans
 

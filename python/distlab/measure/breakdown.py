@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import NotRequired, TypedDict
 
-from ... import units
-from ..._support._caveats import Caveat
-from ..._support._printable import printable
-from ..._support._steady_state import MIN_CHANGE
-from ..._support._tables import counted
+from .. import units
+from .._support._printable import printable
+from .._support._tables import counted
 from .causes import UNATTRIBUTED
+from .caveats import Caveat
+from .steady_state import MIN_CHANGE
 
 ACTIVITIES = ("waiting", "work", "network", "retries", "lost", "inside")
 WAITING, WORK, NETWORK, RETRIES, LOST, INSIDE = ACTIVITIES

@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from ._caveats import LOWER_BOUND, Caveat
-from ._steady_state import MIN_CHANGE
+from .caveats import LOWER_BOUND, Caveat
+from .steady_state import MIN_CHANGE
 
 Floats = NDArray[np.float64]
 Mask = NDArray[np.bool_]

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from ... import units
-from ..._core import World, nanoseconds
-from ...errors import ParameterError
-from ...units import Duration
+from .. import units
+from .._core import World, nanoseconds
+from ..errors import ParameterError
+from ..units import Duration
 
 _ROUNDING_NS = 1_000
 """The most by which the end of a window may exceed the present, which a float gives inexactly in a long run."""

@@ -14,9 +14,9 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .. import units
+from .._support._platform import sort_floats
 from ..errors import ParameterError, VacuousWarning, warn
-from ._caveats import Caveat, reported
-from ._platform import sort_floats
+from .caveats import Caveat, reported
 
 __all__ = [
     "Interval",

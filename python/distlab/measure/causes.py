@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from ..._core import CauseReader, Causes, Scope
-from ...errors import ParameterError
-from ...measure.run import MeasuredRun
+from .._core import CauseReader, Causes, Scope
+from ..errors import ParameterError
+from .run import MeasuredRun
 
 if TYPE_CHECKING:
-    from ...checkers.records import Trace
-    from ..steps import Record
+    from ..checkers.records import Trace
+    from ..cluster.steps import Record
 
 Owner = tuple[str, int]
 """An operation: the name of the part that another has called, or "" for that of a client, and its number there."""

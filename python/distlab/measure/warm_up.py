@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._support._caveats import NO_STEADY_STATE, Caveat
-from .._support._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, before_outage, has_trend, warm_up
-from ..measure.statuses import STATUS
+from .caveats import NO_STEADY_STATE, Caveat
+from .statuses import STATUS
+from .steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, before_outage, has_trend, warm_up
 
 __all__ = ["AMBIGUOUS", "UNKNOWN_FAULTS", "Settling", "is_steady_from", "of_plain_values", "settling", "start_up_end"]
 

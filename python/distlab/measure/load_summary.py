@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 import numpy as np
 
-from ... import units
-from ..._support._caveats import Caveat, RunResult, note, reported
-from ..._support._latency_caveats import MIN_UNSUCCESSFUL, OVERDUE_MEDIANS, omissions_text
-from ..._support._steady_state import MIN_SAMPLES
-from ..._support._tables import table, table_row
-from ...checkers._settling import AMBIGUOUS, MAY_INCLUDE_WARM_UP, start_up_end, unsteady_caveat
-from ...errors import OutOfMemory, ParameterError, WarningScope
-from ...errors.guesses import missing_attribute
-from ...measure.latency import Latency
+from .. import units
+from .._support._tables import table, table_row
+from ..errors import OutOfMemory, ParameterError, WarningScope
+from ..errors.guesses import missing_attribute
 from .availability import Availability, Outcomes, Window, availability
 from .breakdown import Breakdown, Explain, caveats_of, cells_of
+from .caveats import Caveat, RunResult, note, reported
+from .latency import Latency
+from .latency_caveats import MIN_UNSUCCESSFUL, OVERDUE_MEDIANS, omissions_text
 from .scanned_summary import Scan, scanned_statistics
+from .steady_state import MIN_SAMPLES
+from .warm_up import AMBIGUOUS, MAY_INCLUDE_WARM_UP, start_up_end, unsteady_caveat
 
 __all__ = ["LoadSummary"]
 

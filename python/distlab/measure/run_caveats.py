@@ -7,11 +7,11 @@ from typing import Any
 
 import numpy as np
 
-from ... import units
-from ..._support._caveats import SERVICE_FIGURES, Caveat
-from ..._support._latency_caveats import FEW
-from ..._support._steady_state import MIN_CHANGE
-from ...measure.run import MeasuredRun
+from .. import units
+from .caveats import SERVICE_FIGURES, Caveat
+from .latency_caveats import FEW
+from .run import MeasuredRun
+from .steady_state import MIN_CHANGE
 
 Outcomes = Mapping[str, Any]
 

@@ -11,9 +11,9 @@ import numpy as np
 
 from ... import units
 from ..._compat._saved import Savable
-from ..._support._caveats import LOWER_BOUND, NO_STEADY_STATE, Caveat
 from ..._support._tables import table
 from ...frames import Columns
+from ..caveats import LOWER_BOUND, NO_STEADY_STATE, Caveat
 from .bottleneck import BATCHING, BOUND, NONE_BUSY, name_of, saturated
 from .loads import Point
 

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._support._steady_state import MIN_CHANGE, has_trend, replication_interval
+from ..steady_state import MIN_CHANGE, has_trend, replication_interval
 
 if TYPE_CHECKING:
     from ..._core import OutcomeColumns, World

@@ -10,12 +10,12 @@ from itertools import pairwise, product
 from typing import Any
 
 from ... import units
-from ..._support._caveats import LOWER_BOUND, NO_STEADY_STATE, reported
 from ...errors import ParameterError
 from ...errors._warn import one_call
 from ...errors.vacuous import quietly
-from ...measure.run import MeasuredRun
-from ..workloads.availability import deadline_of_costs_ns
+from ..availability import deadline_of_costs_ns
+from ..caveats import LOWER_BOUND, NO_STEADY_STATE, reported
+from ..run import MeasuredRun
 from . import bottleneck
 from .loads import TREND_BATCHES, ClosedLoop, Point, Precision, drain
 from .result import UNSERVED, Capacity, figure_text

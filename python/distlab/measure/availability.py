@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ... import units
-from ...measure.run import MeasuredRun
+from .. import units
+from .run import MeasuredRun
 
 Outcomes = Mapping[str, Any]
 

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import units
+from .. import units
 from .availability import Window
 
 __all__ = ["Scan", "scanned_statistics", "thinned"]

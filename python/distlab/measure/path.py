@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ... import units
-from ..._compat._saved import Savable
-from ..._support._printable import printable
-from ..._support._tables import table
-from ...frames import Columns
-from ...measure.run import MeasuredRun
+from .. import units
+from .._compat._saved import Savable
+from .._support._printable import printable
+from .._support._tables import table
+from ..frames import Columns
 from .breakdown import ADVICE, Breakdown
 from .causes import (
     NETWORK,
@@ -30,9 +29,10 @@ from .causes import (
     legs_of,
 )
 from .ranking import Integers, Ranking
+from .run import MeasuredRun
 
 if TYPE_CHECKING:
-    from ..._core import Scope
+    from .._core import Scope
 
 __all__ = ["PathPart", "RequestPath"]
 

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import units
-from ..._compat._saved import Savable
-from ..._core import World, nanoseconds
-from ..._support._tables import table
-from ...errors import ParameterError, UnknownNode
-from ...frames import Columns, data_frame
-from ...units import Duration
+from .. import units
+from .._compat._saved import Savable
+from .._core import World, nanoseconds
+from .._support._tables import table
+from ..errors import ParameterError, UnknownNode
+from ..frames import Columns, data_frame
+from ..units import Duration
 
 if TYPE_CHECKING:
-    from ..._core import NodeLoadColumns
+    from .._core import NodeLoadColumns
 
 __all__ = ["NodeLoad"]
 
@@ -224,7 +224,7 @@ class NodeLoad(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the load of each node over time: :func:`distlab.plot.node_load`."""
-        from ... import plot
+        from .. import plot
 
         return plot.node_load(self, ax, **options)
 
@@ -237,7 +237,7 @@ class NodeLoad(Savable):
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Export :attr:`columns` as an Arrow table, with null for unknown sizes: :func:`distlab.arrow.stream`."""
-        from ...arrow import stream
+        from ..arrow import stream
 
         return stream(self.columns, len(self), requested_schema)
 

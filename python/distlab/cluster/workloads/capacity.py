@@ -12,9 +12,9 @@ from ...errors import ParameterError
 from ..clients.settings import names_nodes
 
 if TYPE_CHECKING:
+    from ...measure.capacity.result import Capacity
     from ...units import Duration
     from ..base import Cluster
-    from .result import Capacity
 
 _OWN_OPTIONS = ("rate", "arrivals", "start", "until", "limit", "trace")
 
@@ -64,7 +64,7 @@ class Measured:
         >>> round(found.throughput, -2), found.bottleneck
         (4000.0, "n...'s processor")
         """
-        from .search import find_capacity  # the first cluster does not wait for this import
+        from ...measure.capacity.search import find_capacity  # the first cluster does not wait for this import
 
         _validate(cluster := cast("Cluster", self), arguments, options)
         return find_capacity(cluster, arguments, options, max_latency)
