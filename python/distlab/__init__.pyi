@@ -159,9 +159,9 @@ from .hosts import Hosts as Hosts  # common
 from .hosts import here as here  # common
 from .mapreduce.job import Job as Job  # common
 from .mapreduce.job import LocalRun as LocalRun
-from .practice.exercises import Exercise as Exercise
-from .practice.exercises import Feedback as Feedback
-from .practice.exercises import exercise as exercise  # common
+from .course.practice.exercises import Exercise as Exercise
+from .course.practice.exercises import Feedback as Feedback
+from .course.practice.exercises import exercise as exercise  # common
 from .processes import Processes as Processes  # common
 from .systems import dsm as dsm  # common
 from .systems import raft as raft

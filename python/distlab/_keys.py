@@ -34,6 +34,7 @@ _PREFIX = "distlab."
 
 PACKAGES = {
     "checkers": "judging",
+    "course.practice": "practice",
     "measure.capacity": "cluster.capacity",
     "processes._commands": "experiments._commands",
     "traffic": "cluster.arrivals",
@@ -43,7 +44,7 @@ PACKAGES = {
 _FOLDERS = {
     ("_compat", ""): "_saved _setting",
     ("_parallel", "experiments"): "_executors _payload _progress _workers",
-    ("_support", ""): ("_expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _tables"),
+    ("_support", ""): ("_expect _extras _hash_seed _keeper _lazy _names _printable _process _room _tables"),
     ("cluster.faults", "cluster"): (
         "_durations _verbs delta_debugging event_schedule fault_effects lying plan scenarios tolerance variations "
         "watching"
@@ -90,6 +91,7 @@ MODULES = {
         for name in names.split()
     },
     **{module: module.rpartition(".")[0] for module in _UNNAMED.split()},
+    "course.questions.answers": "_support._answers",
     "measure.caveats": "_support._caveats",
     "measure.latency:Latency": "judging.records",
     "measure.steady_state": "_steady_state",

@@ -1,1 +1,1 @@
-"""Helpers that know no system: lazy imports, argument checks, text, output analysis and child processes."""
+"""Helpers that know no system: lazy imports, argument checks, text and child processes."""

@@ -1,1 +1,1 @@
-"""Programming assignments: their handouts, the tools that their tests use, and the grader."""
+"""The public name by which the tests of an assignment import their tools. The rest is in ``course/assignments/``."""

@@ -13,8 +13,8 @@ import pytest
 
 from .. import units
 from .._usercode.hidden_runs import current_log
+from ..course.assignments.isolation import isolated
 from ..errors import BudgetExceeded, NoVerdict, PropertyViolation
-from .isolation import isolated
 
 if TYPE_CHECKING:
     from ..cluster import Cluster

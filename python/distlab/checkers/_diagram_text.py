@@ -11,8 +11,8 @@ from itertools import pairwise
 from string import digits
 from typing import NamedTuple, TypeAlias
 
-from .._support._accepted_forms import DIAGRAM, showing_form
-from .._support._scanner import ARROW, Scanner
+from ..course.questions.accepted_forms import DIAGRAM, showing_form
+from ..course.questions.scanner import ARROW, Scanner
 
 MAX_EVENTS = 500
 MAX_PROCESSES = 50

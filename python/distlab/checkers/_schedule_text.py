@@ -8,8 +8,8 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from .. import _core
-from .._support._accepted_forms import SCHEDULE, showing_form
-from .._support._scanner import ARROW, Scanner, plain
+from ..course.questions.accepted_forms import SCHEDULE, showing_form
+from ..course.questions.scanner import ARROW, Scanner, plain
 from ..errors import ParameterError
 
 MAX_TRANSACTIONS = 50

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, TypeAlias, overload
 from .. import units
 from .._compat._saved import Savable
 from .._core import lamport_advance
-from .._support._scanner import Scanner, plain
 from .._support._tables import Block, Explained
 from ..clocks import Relation, Vector
+from ..course.questions.scanner import Scanner, plain
 from ..errors import ParameterError, PropertyViolation
 from ._diagram_text import NAME, direct_causes, read_diagram
 

@@ -13,11 +13,11 @@ from numpy.typing import NDArray
 from .. import _core, units
 from .._compat._saved import Savable, savable
 from .._support import _history_notation as notation
-from .._support._accepted_forms import HISTORY, showing_form
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._exports import batches, exported, reserving
 from .._support._room import fits, require_after_stop
 from .._support._tables import table
+from ..course.questions.accepted_forms import HISTORY, showing_form
 from ..errors import HistoryError, ParameterError, ParameterTypeError, WarningScope
 from ..errors._tla import advises_on_tla
 from ..frames import Coded, Columns, data_frame

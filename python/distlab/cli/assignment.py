@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from ..assignments import catalog
+from ..course.assignments import catalog
 from .status import Parser
 from .terminal import show
 

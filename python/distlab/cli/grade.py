@@ -17,8 +17,8 @@ from .._core import available_cores
 from .._support._extras import MissingExtra
 from .._support._platform import process_refusal
 from .._support._text_files import ENCODING_HELP
-from ..assignments import catalog
-from ..assignments.grading import REAL_TIME_FACTOR, Settings, grade, is_replaceable
+from ..course.assignments import catalog
+from ..course.assignments.grading import REAL_TIME_FACTOR, Settings, grade, is_replaceable
 from ..errors import ParameterError
 from .report.grades import Graded, write_report
 from .scores import SCORES, Scores, record

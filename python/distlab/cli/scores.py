@@ -16,8 +16,8 @@ from .._compat._saved import write_whole
 from .._compat.migrations.formats import upgraded_scores
 from .._core import LogParser
 from .._support._text_files import TextFile
-from ..assignments import catalog
-from ..assignments.grading import Settings
+from ..course.assignments import catalog
+from ..course.assignments.grading import Settings
 from ..errors import ParameterError
 from .report.grades import REPORT, Graded, as_text
 

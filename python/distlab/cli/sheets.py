@@ -13,9 +13,9 @@ from pathlib import Path
 from .. import units
 from .._compat._saved import written
 from .._support._text_files import ENCODING_HELP
+from ..course.practice import sheets
+from ..course.practice.exercises import Exercise
 from ..errors import ParameterError
-from ..practice import sheets
-from ..practice.exercises import Exercise
 from .report.grades import as_text
 from .roster import MAX_STUDENTS, read_students
 from .status import Parser

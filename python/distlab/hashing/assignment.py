@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from .. import units
 from .._compat._saved import Savable
 from .._core import chord_fingers, chord_route, ring_assignment
-from .._support._accepted_forms import NAMED_NUMBERS, showing_form
-from .._support._scanner import ARROW, Scanner, plain
 from .._support._tables import Block, Explained
+from ..course.questions.accepted_forms import NAMED_NUMBERS, showing_form
+from ..course.questions.scanner import ARROW, Scanner, plain
 from ..errors import ParameterError
 
 if TYPE_CHECKING:

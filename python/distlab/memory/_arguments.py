@@ -12,8 +12,8 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .._core import nanoseconds
-from .._support import _quantities
 from .._support._room import range_fits
+from ..course.questions import quantities as _quantities
 from ..distributions import Constant, Distribution, Mixture
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice as choice

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
-from .._support._accepted_forms import FRAMES, REFERENCES, showing_form
-from .._support._scanner import ARROW, Scanner, plain
+from ..course.questions.accepted_forms import FRAMES, REFERENCES, showing_form
+from ..course.questions.scanner import ARROW, Scanner, plain
 
 _REFERENCE = r"(?:(0x[0-9a-f]{1,16}|[0-9]{1,19})|([a-z][0-9]*+))(?:(?<=[0-9])([rw])| ?\(([rw])\))?(?![\w(])"
 _A_PAGE = "a page such as 7, 0x1F or A, or a write such as 7w or A(w)"

@@ -12,10 +12,10 @@ from numpy.typing import ArrayLike, NDArray
 from .._compat._saved import savable
 from .._core import emat_highest, emat_page_hit_rate, emat_parts, emat_solve, emat_times
 from .._keys import PickledByKey
-from .._support import _quantities
 from .._support._room import fits
 from .._support._rules import Rule, Rules, harmless
 from .._support._tables import explanation
+from ..course.questions import quantities as _quantities
 from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from . import _arguments as arguments
 

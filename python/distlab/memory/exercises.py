@@ -10,9 +10,9 @@ from random import Random
 from typing import Any, Literal, TypeAlias
 
 from .._compat._saved import Savable
-from .._support._answers import Quantity
 from .._support._rules import Rules, needs, refused
 from .._support._tables import explanation
+from ..course.questions.answers import Quantity
 from ..errors.guesses import suggests_options
 from . import _arguments as arguments
 from . import _policies, paging

@@ -8,9 +8,9 @@ from typing import Any
 
 from .. import _core, units
 from .._compat._saved import Savable
-from .._support import _quantities
 from .._support._rules import Rules, needs, refused
 from .._support._tables import explanation
+from ..course.questions import quantities as _quantities
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._overrides import bypasses
 from ..errors.guesses import suggests_options

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .. import units
-from .._support._accepted_forms import ENTRIES, showing_form
-from .._support._scanner import Scanner
 from .._support._tables import explanation
+from ..course.questions.accepted_forms import ENTRIES, showing_form
+from ..course.questions.scanner import Scanner
 from ..errors import ParameterError, SerializationError
 from ..errors._overrides import bypasses
 from ..errors.guesses import suggests_options

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from .. import units
-from .._support import _quantities
+from ..course.questions import quantities as _quantities
 from ..distributions import Distribution, Exponential, distribution, moments
 from ..errors import ParameterError
 from ..errors.guesses import suggests_options

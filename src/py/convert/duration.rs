@@ -66,7 +66,7 @@ fn text_nanoseconds(value: &Bound<'_, PyString>) -> PyResult<Option<i128>> {
         return Ok(Some(sign * ns));
     }
     let py = value.py();
-    let quantities = py.import(intern!(py, "distlab._support._quantities"))?;
+    let quantities = py.import(intern!(py, "distlab.course.questions.quantities"))?;
     quantities.call_method1(intern!(py, "printed_nanoseconds"), (value,))?.extract()
 }
 

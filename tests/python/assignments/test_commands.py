@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from distlab.assignments import catalog, grading
 from distlab.cli.commands import main
+from distlab.course.assignments import catalog, grading
 from support.assignments import source, submit
 from support.platforms import needs
 from support.process_table import eventually, has_ended
@@ -192,7 +192,9 @@ def test_each_failure_has_a_picture_and_a_replay_that_fails_in_the_same_way(edit
         assert any(folder.glob("*.html")), folder
 
 
-@pytest.mark.parametrize("failing", ["pathlib.Path.touch", "distlab.assignments.grading.write_whole", "shutil.rmtree"])
+@pytest.mark.parametrize(
+    "failing", ["pathlib.Path.touch", "distlab.course.assignments.grading.write_whole", "shutil.rmtree"]
+)
 @needs("grading")
 def test_grading_works_again_after_a_full_disk(failing, monkeypatch):
     def full(*_):

@@ -4,9 +4,9 @@ import csv
 
 import pytest
 
-from distlab.assignments import catalog
-from distlab.assignments.isolation import SharedStateError
 from distlab.cli.commands import main
+from distlab.course.assignments import catalog
+from distlab.course.assignments.isolation import SharedStateError
 from support.assignments import failure, source, submit
 
 pytestmark = pytest.mark.parametrize("name", catalog.names())

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.assignments.isolation import SharedStateError, isolated
+from distlab.course.assignments.isolation import SharedStateError, isolated
 
 MODULE = """
 import abc, collections, dataclasses, enum, functools, itertools, logging, os, pathlib, queue, random, re, types, typing

@@ -2,7 +2,7 @@
 
 import pytest
 
-from distlab.assignments import catalog
+from distlab.course.assignments import catalog
 from support.assignments import failure, source
 
 DISAGREE = "different values were chosen"

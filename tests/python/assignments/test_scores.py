@@ -7,8 +7,8 @@ from threading import Event
 
 import pytest
 
-from distlab.assignments import catalog, grading
 from distlab.cli.commands import main
+from distlab.course.assignments import catalog, grading
 from support.platforms import needs
 
 pytestmark = needs("grading")

@@ -9,8 +9,8 @@ from fractions import Fraction
 import pytest
 
 import distlab as dl
-from distlab._support._answers import Quantity
-from distlab._support._quantities import NANOSECONDS
+from distlab.course.questions.answers import Quantity
+from distlab.course.questions.quantities import NANOSECONDS
 from distlab.units import nanoseconds, signed_nanoseconds
 from support.tiers import scaled
 

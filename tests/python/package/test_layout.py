@@ -79,7 +79,13 @@ def test_imports_against_the_order_of_layers_are_only_inside_functions():
     ]
     exceptions = [rule.split(" -> ") for contract in contracts for rule in contract.get("ignored_imports", ())]
     exceptions = [pair for pair in exceptions if "migrations" not in " ".join(pair)]
-    above_plots = ("distlab.cli", "distlab.assignments", "distlab.practice", "distlab.widgets", "distlab.plot")
+    above_plots = (
+        "distlab.cli",
+        "distlab.course.assignments",
+        "distlab.course.practice",
+        "distlab.widgets",
+        "distlab.plot",
+    )
     found = []
     for path in PACKAGE.rglob("*.py"):
         module = ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from distlab.assignments import catalog
+from distlab.course.assignments import catalog
 from distlab.errors import NoEffectWarning
 from distlab.errors.no_verdict import NoVerdict, judged_together
 from distlab.experiments.plugin import seed_of

@@ -1,6 +1,6 @@
 """Slow solutions of generated exercises, which read only the text of the question.
 
-They use definitions, brute force and the simulated systems, and share no code with ``distlab.practice``.
+They use definitions, brute force and the simulated systems, and share no code with ``distlab.course.practice``.
 """
 
 import math

@@ -12,7 +12,7 @@ import pytest
 from distlab._usercode.digests import identity_of
 from distlab._usercode.modules import is_installed
 from distlab._usercode.walker import attributes_of, walk
-from distlab.assignments.module_state import ModuleState
+from distlab.course.assignments.module_state import ModuleState
 from distlab.mapreduce.variables import shared_variables
 
 

@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from ..._core import __version__
 from ..._support._printable import printable_name
-from ...assignments.grading import Result, Settings
+from ...course.assignments.grading import Result, Settings
 from ...widgets._pages.page import Html, Outcome, banner, join, note, row, table, tag, write_page
 
 REPORT = "report.html"

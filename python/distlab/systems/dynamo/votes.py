@@ -11,10 +11,10 @@ import numpy as np
 
 from ... import _core, units
 from ..._compat._saved import Savable
-from ..._support import _quantities
-from ..._support._accepted_forms import NAMED_NUMBERS, showing_form
-from ..._support._scanner import ARROW, Scanner
 from ..._support._tables import Block, Explained
+from ...course.questions import quantities as _quantities
+from ...course.questions.accepted_forms import NAMED_NUMBERS, showing_form
+from ...course.questions.scanner import ARROW, Scanner
 from ...errors import ParameterError
 
 __all__ = ["Availability"]

@@ -12,9 +12,9 @@ from numpy.typing import NDArray
 from ... import units
 from ..._compat._saved import Savable, savable
 from ..._core import drift_period, drift_reading, exchange_offset, nanoseconds
-from ..._support import _quantities
 from ..._support._expect import FLAG, LIST, NONE, expect, instance_of
 from ...cluster import Cluster
+from ...course.questions import quantities as _quantities
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...errors.guesses import suggests_options
 from ...units import Duration

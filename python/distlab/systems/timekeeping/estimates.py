@@ -11,10 +11,10 @@ from typing import Any, Literal, TypeAlias
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import berkeley_groups, cristian_estimate, nanoseconds
-from ..._support import _quantities
-from ..._support._accepted_forms import READINGS, showing_form
-from ..._support._scanner import is_setting, plain
 from ..._support._tables import Block, Explained
+from ...course.questions import quantities as _quantities
+from ...course.questions.accepted_forms import READINGS, showing_form
+from ...course.questions.scanner import is_setting, plain
 from ...errors import AssumptionWarning, ParameterError, warn
 
 __all__ = ["BerkeleyAverage", "CristianEstimate"]

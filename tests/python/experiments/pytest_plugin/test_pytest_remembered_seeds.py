@@ -9,7 +9,7 @@ from threading import Event
 
 import pytest
 
-from distlab.assignments import catalog, grading
+from distlab.course.assignments import catalog, grading
 from distlab.experiments.plugin import seed_of
 from distlab.experiments.pytest import _plugin_cache, _plugin_seeds
 from support.assignments import submit

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._support._answers import Form
-from .._support._tables import Block
+from ..._support._tables import Block
+from ..questions.answers import Form
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from .._support._answers import Items, Selection
-from .._support._tables import Block
-from ..cluster.nodes.portrait import LogSummary
+from ..._support._tables import Block
+from ...cluster.nodes.portrait import LogSummary
+from ..questions.answers import Items, Selection
 from ._problem import Problem
 
 if TYPE_CHECKING:
@@ -151,7 +151,7 @@ def repair(rng: Random) -> Problem | None:
 
 def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the logs. If there is an answer, mark the voters, or add the entries that the follower keeps."""
-    from .. import plot
+    from ... import plot
 
     logs = data["logs"]
     if answer is not None and "candidate" in data:

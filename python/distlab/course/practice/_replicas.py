@@ -7,9 +7,9 @@ from collections.abc import Callable
 from itertools import accumulate
 from random import Random
 
-from .._support._answers import Items, Quantity
-from ..hashing import HashRing
-from ..systems.dynamo.quorum import Quorum
+from ...hashing import HashRing
+from ...systems.dynamo.quorum import Quorum
+from ..questions.answers import Items, Quantity
 from ._problem import Problem
 
 

@@ -20,7 +20,7 @@ from typing import Any
 
 import numpy as np
 
-from .._usercode.walker import ATOMS, Reached, Reference, cells_of, references, walk
+from ..._usercode.walker import ATOMS, Reached, Reference, cells_of, references, walk
 
 _ATOMS = (*ATOMS, range, CodeType)
 _CODE = (ModuleType, type, FunctionType, BuiltinFunctionType)

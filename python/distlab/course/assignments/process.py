@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Event
 
-_KEEPER = Path(__file__).resolve().parents[1] / "_support" / "_keeper.py"
+_KEEPER = Path(__file__).resolve().parents[2] / "_support" / "_keeper.py"
 _POLL_SECONDS, _GRACE_SECONDS = 0.1, 1.0
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 
-from .._compat._saved import write_whole
+from ..._compat._saved import write_whole
 from . import catalog
 from .catalog import CONFIGURATION, SOLUTION, TESTS, Criterion
 from .process import KeptProcess
@@ -148,7 +148,7 @@ def _run(tests: Sequence[Criterion], folder: Path, settings: Settings, cancel: E
     """Yield the results of one worker, up to and including that of a test in which it hangs or ends."""
     import_seconds = max(settings.seconds, MIN_IMPORT_SECONDS)
     limits = map(str, (settings.memory_bytes, import_seconds, settings.seconds))
-    arguments = ["-P", "-m", "distlab.assignments.worker", *limits, *_PYTEST]
+    arguments = ["-P", "-m", "distlab.course.assignments.worker", *limits, *_PYTEST]
     arguments += [f"--dl-base={settings.base}", *(f"{TESTS}::{it.name}" for it in tests)]
     log = folder / _LOG
     log.unlink(missing_ok=True)

@@ -8,10 +8,10 @@ from itertools import product, zip_longest
 from random import Random
 from typing import Any
 
-from .. import memory
-from .._support._tables import Block
-from ..memory._policy_state import QUEUES, policy_state
-from ..memory.exercises import DEFAULT_POLICIES
+from ... import memory
+from ..._support._tables import Block
+from ...memory._policy_state import QUEUES, policy_state
+from ...memory.exercises import DEFAULT_POLICIES
 from ._problem import Problem
 
 LEVELS = ("one-level", "two-level", "three-level", "four-level")

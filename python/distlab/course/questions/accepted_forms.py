@@ -8,9 +8,9 @@ from contextlib import contextmanager, suppress
 from difflib import get_close_matches
 from typing import NamedTuple
 
-from ..errors import ParameterError
-from ..errors.vacuous import quietly
-from ._scanner import plain
+from ...errors import ParameterError
+from ...errors.vacuous import quietly
+from .scanner import plain
 
 _MAX_LINE = 200
 _MAX_TEXT = 5_000

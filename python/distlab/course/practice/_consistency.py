@@ -13,8 +13,8 @@ from itertools import pairwise, permutations
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._support._answers import Selection
-from ..checkers.history import History
+from ...checkers.history import History
+from ..questions.answers import Selection
 from ._problem import Problem
 
 if TYPE_CHECKING:
@@ -162,7 +162,7 @@ def read_values(model: str, rng: Random, *, is_named: bool = False) -> Problem |
 
 def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the operations as bars, with the possible values of the read if there is an answer."""
-    from .. import plot
+    from ... import plot
 
     asked = "?" if answer is None else "/".join(map(str, answer))
     operations = [

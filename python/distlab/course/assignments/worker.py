@@ -1,4 +1,4 @@
-"""The process that runs pytest on one submission: ``python -m distlab.assignments.worker LIMIT... ARGUMENT...``.
+"""The process that runs pytest on one submission: ``python -m distlab.course.assignments.worker LIMIT... ARGUMENT...``.
 
 The limits are its bytes of memory, and the seconds of CPU time for the import and for each test.
 It reports to the grader with one line of JSON, ``[test, outcome, detail]``, after the collection and after each test.

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from .._support._answers import Items, Selection
-from .._support._tables import Block
-from ..checkers.diagram import Diagram
+from ..._support._tables import Block
+from ...checkers.diagram import Diagram
+from ..questions.answers import Items, Selection
 from ._problem import Problem
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def figure(data: dict[str, Any], answer: Any, ax: Axes | None) -> Axes:
     """Plot the diagram, and if there is an answer, that answer and all timestamps."""
     diagram = Diagram(data["diagram"])
     if answer is not None and "process" in data:  # Lamport timestamps, without the vectors
-        from ..plot.diagrams import _questions
+        from ...plot.diagrams import _questions
 
         ax = _questions.diagram(diagram, ax, None, answers=True, vectors=False)
     else:

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import Any
 
-from ._scanner import plain
+from .scanner import plain
 
 NANOSECONDS = {
     spelling: nanoseconds

@@ -6,7 +6,7 @@ import re
 import unicodedata
 from collections.abc import Collection, Sequence
 
-from ..errors import ParameterError
+from ...errors import ParameterError
 
 ARROW = r"(?:-{1,3}>|=>|[\u2192\u21d2\u27f6\u21a6]|\\to\b|\\rightarrow\b)"
 """The pattern of an arrow to the right."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from random import Random
 
-from .. import queueing
-from .._support._answers import Quantity
-from ..distributions import Constant
+from ... import queueing
+from ...distributions import Constant
+from ..questions.answers import Quantity
 from ._problem import Problem
 
 

@@ -14,10 +14,10 @@ from typing import Any
 
 import numpy as np
 
-from .._compat._saved import Savable
-from .._core import signed_nanoseconds
-from ..errors import ParameterError, ParameterTypeError
-from ._quantities import NANOSECONDS, amount
+from ..._compat._saved import Savable
+from ..._core import signed_nanoseconds
+from ...errors import ParameterError, ParameterTypeError
+from .quantities import NANOSECONDS, amount
 
 MAX_LENGTH = 1_000
 """The maximum number of characters, or of items, in an answer."""

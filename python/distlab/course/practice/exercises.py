@@ -9,14 +9,14 @@ from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias
 
-from .. import units
-from .._compat._saved import Savable
-from .._support._answers import Form
-from .._support._rules import Rules, needs, refused
-from .._support._tables import Block, explanation, html_of
-from ..clocks import Vector
-from ..errors import ParameterError
-from ..memory.exercises import DEFAULT_POLICIES
+from ... import units
+from ..._compat._saved import Savable
+from ..._support._rules import Rules, needs, refused
+from ..._support._tables import Block, explanation, html_of
+from ...clocks import Vector
+from ...errors import ParameterError
+from ...memory.exercises import DEFAULT_POLICIES
+from ..questions.answers import Form
 from . import _causality, _clocks, _consistency, _memory, _queues, _raft, _replicas, _transactions
 from ._problem import Problem
 

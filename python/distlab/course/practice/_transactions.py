@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Iterable
 from random import Random
 from typing import TypeAlias
 
-from .._support._answers import Items, Selection
-from ..systems.transactions import validate
+from ...systems.transactions import validate
+from ..questions.answers import Items, Selection
 from ._problem import Problem
 
 NOTATION = "r1(X) is a read of X by the transaction T1, and w1(X) a write. All transactions commit at the end."

@@ -15,8 +15,8 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from weakref import WeakKeyDictionary
 
-from .._support._process import has_profiler
-from .._usercode.modules import is_installed
+from ..._support._process import has_profiler
+from ..._usercode.modules import is_installed
 from .module_state import ModuleState
 
 CHECKED_HANDLERS = frozenset([*range(1, 9), 11, 16, 23, 32, 45, 64])

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Lock
 
-from .. import units
-from .._compat._saved import write_whole
+from ... import units
+from ..._compat._saved import write_whole
 
 HANDOUTS = Path(__file__).resolve().with_name("handouts")
 SOLUTION, TESTS, CONFIGURATION = "solution.py", "test_solution.py", "pytest.ini"

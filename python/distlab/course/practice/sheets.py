@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from html import escape
 
-from .._support._extras import optional
-from .._support._printable import printable
-from .._support._tables import html_of, table
-from ..notebooks._manual import Cell, notebook_of
+from ..._support._extras import optional
+from ..._support._printable import printable
+from ..._support._tables import html_of, table
+from ...notebooks._manual import Cell, notebook_of
 from .exercises import Exercise, graded_exercise
 
 INSTRUCTIONS = (

@@ -5,9 +5,9 @@ from __future__ import annotations
 from random import Random
 from statistics import fmean
 
-from .._support._answers import Quantity
-from ..systems.timekeeping import clock_offset
-from ..systems.timekeeping.ntp import Berkeley, Cristian
+from ...systems.timekeeping import clock_offset
+from ...systems.timekeeping.ntp import Berkeley, Cristian
+from ..questions.answers import Quantity
 from ._problem import Problem
 
 SIGN_RULE = "A negative number sets it back."
