@@ -102,7 +102,8 @@ def homes(stub: str) -> dict[str, tuple[str, str]]:
     """Return, for each name that a stub imports, its module and its name in that module."""
     with open(stub, encoding="utf-8") as file:
         imports = [it for it in ast.parse(file.read()).body if isinstance(it, ast.ImportFrom)]
-    return {name.asname or name.name: (it.module or "", name.name) for it in imports for name in it.names}
+    modules = {it: "." * (it.level - 1) + (it.module or "") for it in imports}
+    return {name.asname or name.name: (module, name.name) for it, module in modules.items() for name in it.names}
 
 
 def _stub(package: str) -> str:

@@ -15,15 +15,12 @@ from typing import Any
 import numpy as np
 
 from .._core import Cells, LogParser
-from .columns import AUTO, find_columns, is_usual
-from .records import FileRecords
+from .columns import AUTO, UNNAMED_INTEGER, find_columns, is_usual
+from .file_records import FileRecords
 from .statuses import STATE
 from .text import Text
 
-__all__ = ["UNNAMED_INTEGER", "AccessLog", "is_access_line"]
-
-UNNAMED_INTEGER = "last_number"
-"""The name of a single integer at the end of each line. It is usually Apache's ``%D``, in microseconds."""
+__all__ = ["AccessLog", "is_access_line"]
 
 _Fields = dict[str, tuple[str, int]]
 """The place of each field in a line, by its name; see ``LogParser.access``."""

@@ -15,6 +15,9 @@ __all__ = [
     *("unit_in", "usual_role", "words_in"),
 ]
 
+UNNAMED_INTEGER = "last_number"
+"""The name of a single integer at the end of each line. It is usually Apache's ``%D``, in microseconds."""
+
 AUTO = "auto"
 """Selects a column by its usual names."""
 

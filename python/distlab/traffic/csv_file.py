@@ -12,8 +12,9 @@ import numpy as np
 
 from .._core import Cells, LogParser
 from .columns import AUTO, find_columns, is_guess, is_usual, matches
+from .file_records import FileRecords
 from .measurements import YCSB, YCSB_TITLE
-from .records import Batch, Column, FileRecords
+from .records import Batch, Column
 from .statuses import Source, source_of
 from .text import Text
 from .times import is_time

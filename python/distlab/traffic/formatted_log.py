@@ -8,9 +8,10 @@ from typing import Any
 
 from .._core import LogParser
 from .columns import AUTO, find_columns, matches
+from .file_records import FileRecords
 from .format_strings import URL_NAMES, LogFormat, Variable, has_date, log_format_of
 from .postgres import is_postgres_log, merged_queries, query_columns
-from .records import Batch, FileRecords
+from .records import Batch
 from .text import Text
 from .times import UNITS
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from .._core import LogParser
 from .columns import find_columns, plain_name, usual_role
-from .records import FileRecords
+from .file_records import FileRecords
 from .statuses import source_of
 from .text import Text
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from functools import partial
 from itertools import islice
 from typing import Any, NamedTuple
@@ -16,25 +15,19 @@ from numpy.typing import NDArray
 from .. import units
 from ..errors import AssumptionWarning, DistlabError, ParameterError, TraceError, warn
 from ..errors._warn import one_call
-from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
-from .columns import AUTO, is_guess, is_missing, is_usual, plain_name, unit_in, usual_role
+from .columns import AUTO, UNNAMED_INTEGER, is_guess, is_missing, is_usual, plain_name, unit_in, usual_role
 from .costs import CostColumn, checked_cost_unit, fill_missing
-from .csv_file import CsvFile, named_header
 from .end_times import ORDER_ROWS, EndTimes
-from .format_strings import log_format_of
-from .formatted_log import FormattedLog, aws_format
-from .json_lines import JsonLines, is_json_document, is_json_line
 from .labels import LabelColumn, folded, kind_names, renamed
 from .measurements import request_filter
-from .records import MAX_ROWS, Batch, Column, FileRecords, Records, as_cells
+from .records import MAX_ROWS, Batch, Column, Records, as_cells
 from .responses import Responses
 from .separators import Separators
 from .spreading import grid_of, spread_out, tick_of
 from .statuses import success_values
-from .text import opened
 from .times import MAX_TIME, UNITS, BadCell, Nanoseconds, TimeColumn, is_timestamp
 
-__all__ = ["Options", "fields_of", "file_records"]
+__all__ = ["Options", "fields_of"]
 
 _TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
 _WORK_NAMES = ("cost", "costs", "work", "servicetime")
@@ -94,35 +87,6 @@ class Options(NamedTuple):
             None if decimal is None else units.exact_choice(decimal, "decimal", (".", ",")),
             malformed is not None and units.choice(malformed, "malformed", ("skip",)) == "skip",
         )
-
-
-@contextmanager
-def file_records(
-    path: Any, wanted: Mapping[str, Any], delimiter: Any, encoding: Any, log_format: Any, decimal: str | None
-) -> Iterator[Records]:
-    """Open a file, and yield a reader for the format of its first lines."""
-    if delimiter is not None and (
-        len(units.text(delimiter, "delimiter")) != 1 or re.match('["\r\n\0\ud800-\udfff]', delimiter)
-    ):
-        raise ParameterError("delimiter", delimiter, "one character other than a quote or a line break")
-    given = None if log_format is None else log_format_of(log_format)
-    with opened(path, encoding) as text:
-        if given is not None:
-            yield FormattedLog(text, wanted, given)
-            return
-        if delimiter is None and is_json_document(text.head):
-            fix = "write one object per line, or pass a list of objects to RequestTrace.from_columns"
-            raise text.error(1, f"the file is one JSON document, not JSON lines; {fix}")
-        # Servers may print other lines before the first request, and the cells of a CSV file may look like a log.
-        filled = (it for it in text.head if it.strip())
-        formats = (JsonLines if is_json_line(it) else AccessLog if is_access_line(it) else None for it in filled)
-        found = None if delimiter is not None else next(formats, None)
-        if found is None and delimiter is None and not named_header(text.head, wanted["time"], None):
-            if isinstance(wanted["time"], str) and (aws := aws_format(text.head)):
-                yield FormattedLog(text, wanted, aws)
-                return
-            found = next(filter(None, formats), None) if isinstance(wanted["time"], str) else None
-        yield CsvFile(text, wanted, delimiter, decimal) if found is None else found(text, wanted)
 
 
 @one_call
@@ -432,7 +396,7 @@ class _Reader:
     def _label_column(self, role: str) -> LabelColumn:
         if role not in self.labels:
             is_optional = self.records.is_log or role in self.guessed
-            self.labels[role] = LabelColumn(strip=isinstance(self.records, FileRecords), optional=is_optional)
+            self.labels[role] = LabelColumn(strip=self.records.is_file, optional=is_optional)
         return self.labels[role]
 
     def _report_skipped(self) -> None:
@@ -451,7 +415,7 @@ class _Reader:
         example = f"the first is {records.where(place)}: {text!r}"
         if not self.count:
             raise TraceError("path", records.name, problem=f"no line of {records.name} is a request; {example}")
-        rows = "lines" if isinstance(records, FileRecords) else "rows"
+        rows = "lines" if records.is_file else "rows"
         counts = f"{records.skipped:,} of {records.skipped + records.merged + self.count:,} {rows}"
         lost = 0 if records.is_postgres else records.skipped_requests  # DELETE is also a word of SQL
         if lost > max(_LOST_LINES, _LOST_SHARE * (lost + self.count)) and not self.options.skips_malformed:
@@ -495,7 +459,7 @@ class _Reader:
         if spread or (is_clock and not self.is_arrays):
             return interval
         # Other times may be bursts that were written on purpose, so they need more evidence.
-        if grid and isinstance(self.records, FileRecords) and (grid.is_uneven or interval == units.SECOND):
+        if grid and self.records.is_file and (grid.is_uneven or interval == units.SECOND):
             if not grid.is_uneven:
                 self.warnings["rounded times"].append(
                     f"{self.records.name} has equal bursts at whole seconds, which are taken as rounded times and "

@@ -256,12 +256,13 @@ class RequestTrace(Savable):
         "end of each request, minus 'request_time' (s)"
         """
         from . import reading
+        from .formats import file_records
 
         options = reading.Options.of(
             unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal, malformed
         )
         wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
-        with reading.file_records(path, wanted, delimiter, encoding, log_format, options.decimal) as records:
+        with file_records(path, wanted, delimiter, encoding, log_format, options.decimal) as records:
             return cls._made_of(reading.fields_of(records, wanted, options))
 
     @classmethod
