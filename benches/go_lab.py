@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import distlab as dl
-from distlab.processes import go_build
+from distlab.extras.processes import go_build
 
 LAB = Path(__file__).resolve().parent.parent / "examples" / "replicated_log"
 SYNCTEST = ["-tags=synctest", "-run=Synctest"]

@@ -131,7 +131,7 @@ from .errors import TreeMismatch as TreeMismatch
 from .errors import UnexplorableError as UnexplorableError
 from .errors import UnknownNode as UnknownNode
 from .errors import VacuousWarning as VacuousWarning
-from .experiments.commands import run_command as run_command
+from .extras.processes.run_command import run_command as run_command
 from .experiments.sweeps.elections import election_times as election_times
 from .experiments.swarms.failure import Failure as Failure
 from .experiments.swarms.fault_run import endure as endure  # common
@@ -154,15 +154,15 @@ from .exploring.exploration import PropertyResult as PropertyResult
 from .exploring.exploration import StateGraph as StateGraph
 from .exploring.exploration import explore as explore  # common
 from .exploring.specification import Spec as Spec  # common
-from .hosts import Here as Here
-from .hosts import Hosts as Hosts  # common
-from .hosts import here as here  # common
+from .extras.hosts import Here as Here
+from .extras.hosts import Hosts as Hosts  # common
+from .extras.hosts import here as here  # common
 from .mapreduce.job import Job as Job  # common
 from .mapreduce.job import LocalRun as LocalRun
 from .course.practice.exercises import Exercise as Exercise
 from .course.practice.exercises import Feedback as Feedback
 from .course.practice.exercises import exercise as exercise  # common
-from .processes import Processes as Processes  # common
+from .extras.processes import Processes as Processes  # common
 from .systems import dsm as dsm  # common
 from .systems import raft as raft
 from .systems import spanner as spanner

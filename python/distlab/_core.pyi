@@ -982,7 +982,7 @@ class Live:
         """
 
     def earlier_runs(self) -> dict[str, Any]:
-        """Return the fields of ``distlab.live.earlier_runs.EarlierRuns``."""
+        """Return the fields of ``distlab.extras.live.earlier_runs.EarlierRuns``."""
 
     def declare(self, name: str, settings: Mapping[str, Any]) -> None:
         """Make a node that is yet to be spawned a process."""
@@ -2619,7 +2619,7 @@ class LabelEncoder:
 
 @final
 class LogParser:
-    """Splits lines into columns. Places, shapes and parts are the variants in ``src/logs``, in lower case."""
+    """Splits lines into columns. Places, shapes and parts are the variants in ``src/extras/logs``, in lower case."""
 
     @staticmethod
     def access(fields: Sequence[tuple[str, int]]) -> LogParser: ...

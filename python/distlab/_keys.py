@@ -35,8 +35,11 @@ _PREFIX = "distlab."
 PACKAGES = {
     "checkers": "judging",
     "course.practice": "practice",
+    "extras.hosts": "hosts",
+    "extras.live": "live",
+    "extras.processes": "processes",
+    "extras.processes._commands": "experiments._commands",
     "measure.capacity": "cluster.capacity",
-    "processes._commands": "experiments._commands",
     "traffic": "cluster.arrivals",
 }
 """The part of a key that stands for a package, with all modules in it."""
@@ -55,9 +58,7 @@ _FOLDERS = {
     ("experiments.pytest", "experiments"): (
         "_alarm _plugin_cache _plugin_items _plugin_runs _plugin_seeds _plugin_session artifacts"
     ),
-    ("experiments.stories", "experiments"): (
-        "host_diagnostics host_logs host_reports host_steps host_story recording story_steps"
-    ),
+    ("experiments.stories", "experiments"): "recording story_steps",
     ("experiments.swarms", "experiments"): (
         "_tally evidence failure fault_run promises random_plans recovery replay_code run scorecard shrinking "
         "storytelling strategies swarm"
@@ -92,6 +93,7 @@ MODULES = {
     },
     **{module: module.rpartition(".")[0] for module in _UNNAMED.split()},
     "course.questions.answers": "_support._answers",
+    "extras.processes.run_command": "experiments.commands",
     "measure.caveats": "_support._caveats",
     "measure.latency:Latency": "judging.records",
     "measure.steady_state": "_steady_state",

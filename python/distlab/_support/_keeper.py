@@ -1,7 +1,7 @@
 """The keeper: a process that runs one child for its owner, and ensures that the child does not outlive the owner.
 
 The owner controls it by lines on standard input and output, so it also works through a command such as ``ssh``. The
-client is ``src/live/keeper/``. Words are separated by one space, and byte strings are hexadecimal.
+client is ``src/extras/live/keeper/``. Words are separated by one space, and byte strings are hexadecimal.
 
 Commands:
 

@@ -21,7 +21,7 @@ from ..checkers.history import History
 from ..checkers.verdict import MODELS, Verdict
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors._tla import with_tla_advice
-from ..processes.workload import WORKLOADS
+from ..extras.processes.workload import WORKLOADS
 from ..units import canonical
 from ..widgets._pages.page import MAX_REASON, outcome_text, shorten
 from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workloads, write_workload_report

@@ -17,7 +17,7 @@ from .._core import Router
 from ..checkers import _history_text as texts
 from ..checkers.history import History
 from ..errors import HistoryError
-from ..processes.workload import WORKLOADS
+from ..extras.processes.workload import WORKLOADS
 from ..widgets._pages import page
 from ..widgets._pages.charts import latency_chart
 from ..widgets._pages.counterexample import counterexample

@@ -13,8 +13,8 @@ from pathlib import Path
 from .._compat._saved import write_whole
 from .._parallel._progress import Progress
 from ..errors import DistlabError, ParameterError, ParameterTypeError
-from ..processes._commands.request import CPU_LIMIT, MAX_PAUSE, SEEDS, TIME_LIMIT, Request
-from ..processes._commands.result import CommandRuns
+from ..extras.processes._commands.request import CPU_LIMIT, MAX_PAUSE, SEEDS, TIME_LIMIT, Request
+from ..extras.processes._commands.result import CommandRuns
 from .status import Parser, Status, duration
 from .terminal import show, show_error
 

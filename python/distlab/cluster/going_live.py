@@ -1,4 +1,4 @@
-"""The methods that start, inspect and stop a live cluster. ``distlab.live`` implements them."""
+"""The methods that start, inspect and stop a live cluster. ``distlab.extras.live`` implements them."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class GoingLive(ClusterInterface):
         ...     raft.run_until(raft.client("ann").put("x", 1))
         True
         """
-        from ..live.cluster import start
+        from ..extras.live.cluster import start
 
         return cast("Self", start(cast("Cluster", self), folder, hosts))
 

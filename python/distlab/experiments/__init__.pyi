@@ -1,6 +1,6 @@
 # Lists the module of each public name. Type checkers read this file, and so does _lazy.py when a name is first used.
-from .commands import CommandRuns as CommandRuns
-from .commands import run_command as run_command
+from ..extras.processes.run_command import CommandRuns as CommandRuns
+from ..extras.processes.run_command import run_command as run_command
 from .sweeps.elections import election_times as election_times
 from .swarms.failure import Failure as Failure
 from .swarms.fault_run import endure as endure

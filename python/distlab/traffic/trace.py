@@ -255,8 +255,8 @@ class RequestTrace(Savable):
         >>> trace.assumptions["logged_at"]
         "end of each request, minus 'request_time' (s)"
         """
+        from ..extras.logs.formats import file_records
         from . import reading
-        from .formats import file_records
 
         options = reading.Options.of(
             unit, origin, speed, rename, cost_unit, spread, logged_at, status, success, decimal, malformed

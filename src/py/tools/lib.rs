@@ -29,7 +29,7 @@ pub fn initialize_numpy(py: Python<'_>) {
     // that. A first use at the end of a long call is likely to meet a pending Ctrl-C, so initialize it now.
     // A live node uses no arrays, and must start quickly.
     let is_live_node =
-        py.import("__main__").and_then(|it| it.getattr("__spec__")?.getattr("name")?.eq("distlab.live.node"));
+        py.import("__main__").and_then(|it| it.getattr("__spec__")?.getattr("name")?.eq("distlab.extras.live.node"));
     if !is_live_node.unwrap_or(false) {
         drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(py, Vec::new())));
     }

@@ -10,7 +10,7 @@ import pytest
 from distlab._core import Router
 from distlab.cli import check
 from distlab.cli.testing import command
-from distlab.processes.log_index import LogIndex
+from distlab.extras.processes.log_index import LogIndex
 from support.node_programs import both_clocks, source
 from support.platforms import needs
 

@@ -16,7 +16,7 @@ import pytest
 import distlab as dl
 from distlab._parallel import _batches, _progress
 from distlab.cli.commands import main
-from distlab.processes._commands import search, tracing
+from distlab.extras.processes._commands import search, tracing
 from support.executors import EXECUTORS
 from support.paths import ROOT
 from support.process_table import eventually

@@ -14,7 +14,7 @@ from unittest import mock
 import pytest
 
 import distlab as dl
-from distlab.processes._commands import claims, ledger, search, supervisor
+from distlab.extras.processes._commands import claims, ledger, search, supervisor
 from support.executors import EXECUTORS
 from support.process_table import eventually
 from support.processes import needs_virtual_clock

@@ -6,7 +6,7 @@ import pytest
 
 import distlab as dl
 from distlab.cluster import Traits
-from distlab.live.refusals import require_startable
+from distlab.extras.live.refusals import require_startable
 from distlab.systems._readable import ReadableCluster
 from distlab.widgets._systems import narration
 from support.platforms import needs

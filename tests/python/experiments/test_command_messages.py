@@ -2,8 +2,8 @@
 
 import pytest
 
-from distlab.processes._commands.messages import normalized, ran_no_tests
-from distlab.processes._commands.output import Output
+from distlab.extras.processes._commands.messages import normalized, ran_no_tests
+from distlab.extras.processes._commands.output import Output
 
 RACE = """WARNING: DATA RACE
 Write at 0x00c0 by goroutine 8:

@@ -6,7 +6,7 @@ import random
 import pytest
 
 import distlab as dl
-from distlab.hosts.commands.command_client_protocol import parse_response, request_line
+from distlab.extras.hosts.commands.command_client_protocol import parse_response, request_line
 from support.tiers import scaled
 
 CALLS = {

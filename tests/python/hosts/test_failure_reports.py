@@ -89,7 +89,7 @@ def story_of(programs, **options):
 def test_a_failure_shows_the_traceback_once_with_only_the_users_frames(bug, heading):
     text = str(search(bug).failures[0])
     assert heading in text and "KeyError: '<i>value'" in text and text.count(", in answer\n") == 1
-    assert "threading.py" not in text and "distlab/hosts" not in text
+    assert "threading.py" not in text and "distlab/extras/hosts" not in text
     assert "Last output of store" in text and "\x1b" not in text
 
 

@@ -9,7 +9,7 @@ import pytest
 
 import distlab as dl
 from distlab._core import World
-from distlab.hosts import replaying
+from distlab.extras.hosts import replaying
 
 
 async def ticker():

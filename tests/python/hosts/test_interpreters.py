@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.hosts import interpreter
+from distlab.extras.hosts import interpreter
 from support.scripts import run_script
 
 UNTESTED = {

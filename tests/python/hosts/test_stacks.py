@@ -60,7 +60,7 @@ def first_stack(text):
 def test_the_report_of_a_swarm_starts_with_the_first_blocked_thread_and_ends_with_idle_ones():
     text = str(dl.swarm(make, 10, until="2s", max_failures=1).failures[0]).partition("\nreplay:")[0]
     assert first_stack(text).endswith("in subscribe_again\n      with self.lock:") and "timed out" in first_stack(text)
-    assert "idle: server: 20 threads" in text and text.count(", in read\n") <= 3 and "distlab/hosts" not in text
+    assert "idle: server: 20 threads" in text and text.count(", in read\n") <= 3 and "distlab/extras/hosts" not in text
     assert text.index("subscribe_again") < text.index("idle: server: 1 thread (MainThread)")
 
 

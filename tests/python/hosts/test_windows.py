@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.hosts.files.initial_files import InitialFiles
-from distlab.hosts.python.command_line import parse_command_line
+from distlab.extras.hosts.files.initial_files import InitialFiles
+from distlab.extras.hosts.python.command_line import parse_command_line
 from support.platforms import about
 from support.refusals import refusal
 

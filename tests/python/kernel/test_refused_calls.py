@@ -55,7 +55,7 @@ def test_refused_calls_give_their_errors(tmp_path):
 
 
 def test_no_refused_call_lacks_a_case():
-    tables = "".join((ROOT / "src/tracer" / name).read_text() for name in ("syscalls.rs", "host/calls.rs"))
+    tables = "".join((ROOT / "src/extras/tracer" / name).read_text() for name in ("syscalls.rs", "host/calls.rs"))
     arms = re.findall(r"((?:SYS_\w+[\s|)]+)+)=>[\s{]*(?:call\.fail|self\.refuse|self\.lack)\(", tables)
     (listed,) = re.findall(r"const UNAVAILABLE[^;]*", tables)
     assert set(re.findall(r"SYS_(\w+)", " ".join([listed, *arms]))) == {*EVERYWHERE, *ON_HOSTS}

@@ -12,8 +12,8 @@ import distlab as dl
 from distlab.checkers.diagram import DiagramCut
 from distlab.experiments.swarms.promises import Promise
 from distlab.experiments.swarms.scorecard import Score
-from distlab.processes._commands.result import CommandRuns, SeedRun
-from distlab.processes.results import Results
+from distlab.extras.processes._commands.result import CommandRuns, SeedRun
+from distlab.extras.processes.results import Results
 from distlab.systems import generals
 
 FAILURE, NO_VERDICT = (AssertionError, dl.ConsistencyViolation), (dl.NoVerdict, dl.BudgetExceeded)

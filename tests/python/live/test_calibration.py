@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.live import calibration
-from distlab.live.calibration import OWNER, fit_disk, fit_network, fit_service
+from distlab.extras.live import calibration
+from distlab.extras.live.calibration import OWNER, fit_disk, fit_network, fit_service
 
 MS = 1_000_000
 LOCAL = dict.fromkeys("ab", "127.0.0.1")

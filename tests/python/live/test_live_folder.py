@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.live import folder as folders
-from distlab.live.cluster import _identity, _processes
+from distlab.extras.live import folder as folders
+from distlab.extras.live.cluster import _identity, _processes
 from support import mock_ssh
 from support.live_probes import probes, request, result
 from support.processes import is_running

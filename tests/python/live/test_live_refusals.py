@@ -6,7 +6,7 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.live import hosts
+from distlab.extras.live import hosts
 from support.tiers import slow
 
 

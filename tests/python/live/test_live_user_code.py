@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 import distlab as dl
-from distlab.live import shipping
+from distlab.extras.live import shipping
 from support.live_probes import probes, request, result
 from support.platforms import about
 from support.scripts import run_script

@@ -94,7 +94,7 @@ def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_p
             return [path.name for path, data in contents.items() if any(it in data for it in needles)]
 
         assert "log" in containing(b"a stored value")
-        assert "cmdline" in containing(b"distlab.live.node")
+        assert "cmdline" in containing(b"distlab.extras.live.node")
         texts = [key.hex(), key.hex().upper(), serialized.hex(), str(list(key)), ",".join(map(str, key))]
         assert containing(key, serialized, base64.b64encode(key[:30]), *map(str.encode, texts)) == []
         keys.add(key)

@@ -11,12 +11,12 @@ import pytest
 
 import distlab as dl
 from distlab.cli.commands import main
-from distlab.processes import go_build
-from distlab.processes._commands import search, shrinking
-from distlab.processes._commands.causes import go_switches, source_lines
-from distlab.processes._commands.causes.switches import Recording, Switch, Trial
-from distlab.processes._commands.result import SeedRun
-from distlab.processes._commands.tracing import Job
+from distlab.extras.processes import go_build
+from distlab.extras.processes._commands import search, shrinking
+from distlab.extras.processes._commands.causes import go_switches, source_lines
+from distlab.extras.processes._commands.causes.switches import Recording, Switch, Trial
+from distlab.extras.processes._commands.result import SeedRun
+from distlab.extras.processes._commands.tracing import Job
 from support import real_go
 from support.paths import ROOT
 from support.processes import needs_virtual_clock

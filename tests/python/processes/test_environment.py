@@ -7,7 +7,7 @@ import zipfile
 import pytest
 
 import distlab as dl
-from distlab.processes.environment import fixed_environment, node_environment
+from distlab.extras.processes.environment import fixed_environment, node_environment
 from support.node_programs import both_clocks, call, program
 
 GO_HEADER = b"\x7fELF\x04\0\0\0Go\0\0"

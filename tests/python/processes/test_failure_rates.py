@@ -6,8 +6,8 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.processes._commands.failed_tests import MAX_ROWS, rate_table
-from distlab.processes._commands.output import Output
+from distlab.extras.processes._commands.failed_tests import MAX_ROWS, rate_table
+from distlab.extras.processes._commands.output import Output
 from support.processes import needs_virtual_clock
 
 OUTPUTS = {

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.processes.fixed_paths import FixedPaths
+from distlab.extras.processes.fixed_paths import FixedPaths
 from support.processes import needs_virtual_clock
 
 pytestmark = needs_virtual_clock

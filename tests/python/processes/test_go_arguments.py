@@ -3,9 +3,9 @@
 import pytest
 
 import distlab as dl
-from distlab.processes import go_build
-from distlab.processes.go_build.arguments import parse_run, parse_test
-from distlab.processes.go_build.overlay import UnsupportedGo, write_overlay
+from distlab.extras.processes import go_build
+from distlab.extras.processes.go_build.arguments import parse_run, parse_test
+from distlab.extras.processes.go_build.overlay import UnsupportedGo, write_overlay
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ import pytest
 
 import distlab as dl
 from distlab import _core
-from distlab.processes import go_build
-from distlab.processes.go_build import overlay
+from distlab.extras.processes import go_build
+from distlab.extras.processes.go_build import overlay
 from support import real_go
 from support.paths import ROOT
 

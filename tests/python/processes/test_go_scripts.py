@@ -6,8 +6,8 @@ from unittest import mock
 import pytest
 
 import distlab as dl
-from distlab.processes.go_build import nested
-from distlab.processes.go_build.atomics import compiler_flags
+from distlab.extras.processes.go_build import nested
+from distlab.extras.processes.go_build.atomics import compiler_flags
 from support import real_go
 from support.processes import needs_virtual_clock
 

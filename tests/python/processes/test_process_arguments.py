@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.processes.checking import check_arguments, request_json
-from distlab.processes.command import resolve_command
-from distlab.processes.workload import TOPOLOGIES, WORKLOADS, Flags, Settings
+from distlab.extras.processes.checking import check_arguments, request_json
+from distlab.extras.processes.command import resolve_command
+from distlab.extras.processes.workload import TOPOLOGIES, WORKLOADS, Flags, Settings
 
 REJECTED = (dl.ParameterError, dl.ParameterTypeError)
 

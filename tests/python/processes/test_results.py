@@ -7,8 +7,8 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.processes._commands.result import CommandRuns, SeedRun
-from distlab.processes.results import Results
+from distlab.extras.processes._commands.result import CommandRuns, SeedRun
+from distlab.extras.processes.results import Results
 from support.processes import needs_virtual_clock
 
 OUTCOMES = [

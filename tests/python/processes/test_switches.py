@@ -13,7 +13,7 @@ import pytest
 import distlab as dl
 from distlab import _core
 from distlab.cli.commands import main
-from distlab.processes._commands.causes.source_lines import short_name
+from distlab.extras.processes._commands.causes.source_lines import short_name
 from support.paths import ROOT
 from support.processes import needs_virtual_clock
 from support.tiers import scaled

@@ -15,7 +15,7 @@ import numpy as np
 
 import distlab as dl
 from distlab._support import _text_files
-from distlab.traffic import text as text_module
+from distlab.extras.logs import text as text_module
 from support.edited_inputs import Drawn
 
 NOON = datetime(2024, 5, 1, 12, tzinfo=UTC)

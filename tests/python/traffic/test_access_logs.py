@@ -16,7 +16,7 @@ import pytest
 
 import distlab as dl
 from distlab._support import _text_files
-from distlab.traffic import text
+from distlab.extras.logs import text
 from support.tables import pd, pl
 from support.tiers import scaled
 

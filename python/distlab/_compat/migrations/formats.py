@@ -20,7 +20,7 @@ from .pools import upgraded_json_steps
 
 if TYPE_CHECKING:
     from ...exploring.counterexample import Counterexample
-    from ...live.folder import Folder
+    from ...extras.live.folder import Folder
 
 _PLAN_FORMATS = [f"distlab plan {number}" for number in range(1, 9)]
 """Each of these formats adds fields or values to the one before it. Format 8 changes the requests of pools."""

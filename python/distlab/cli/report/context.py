@@ -9,7 +9,7 @@ import numpy as np
 
 from ... import units
 from ...checkers.records import Trace
-from ...processes.log_index import LogIndex
+from ...extras.processes.log_index import LogIndex
 from ...widgets._pages.operations import Operations
 from ...widgets._pages.page import Html, shorten, tag
 from .logs import log_part

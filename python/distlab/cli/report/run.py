@@ -27,7 +27,7 @@ from .workload_verdict import workload_verdict
 if TYPE_CHECKING:
     from ...checkers.verdict import Verdict
     from ...cluster import Cluster
-    from ...processes.log_index import LogIndex
+    from ...extras.processes.log_index import LogIndex
     from ..testing.servers.shrinking import Shrunk
 
 MAX_RESULTS = 100

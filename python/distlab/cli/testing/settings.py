@@ -14,7 +14,7 @@ import distlab as dl
 from ..._support._process import cores
 from ..._support._text_files import TextFile
 from ...errors import ParameterError, ParameterTypeError
-from ...processes.workload import WORKLOADS, latency_distribution
+from ...extras.processes.workload import WORKLOADS, latency_distribution
 from ...units import canonical
 from .. import store
 from ..terminal import shell_command
@@ -72,7 +72,10 @@ class Settings:
 
     def _check(self, nodes: int | list[str], nodes_flag: str) -> None:
         """Raise the errors that ``Processes`` or ``Hosts`` would raise, with flags in place of their parameters."""
-        from ...processes.checking import check_arguments, checked_nodes  # slow to import, and not needed for --help
+        from ...extras.processes.checking import (  # slow to import, and not needed for --help
+            check_arguments,
+            checked_nodes,
+        )
 
         try:
             if "server" in self.given:

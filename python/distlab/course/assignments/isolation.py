@@ -84,7 +84,7 @@ class _Guard:
         while frame is not None and self.finding is None:
             module = str(frame.f_globals.get("__name__"))
             # Once hosts have been used, their patches stand between every caller and the standard library.
-            if module.partition(".")[0] in _MAY_USE_FILES and not module.startswith("distlab.hosts.patches."):
+            if module.partition(".")[0] in _MAY_USE_FILES and not module.startswith("distlab.extras.hosts.patches."):
                 return
             if module in self.modules:
                 self.finding = f"line {frame.f_lineno} of {module} uses a real file, socket or process ({event})"

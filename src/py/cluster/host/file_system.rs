@@ -27,7 +27,7 @@ fn os_error(error: Error) -> PyErr {
 
 fn read_locked(path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
     let read = |py: Python<'_>| -> PyResult<_> {
-        let module = py.import("distlab.hosts.files.windows_files")?;
+        let module = py.import("distlab.extras.hosts.files.windows_files")?;
         module.call_method1("read_unlocked", (path.as_os_str(), range.start, range.end))?.extract()
     };
     Ok(Python::attach(read)?)

@@ -1,6 +1,6 @@
 //! Hosts: nodes that run unchanged Python programs and commands on a simulated network stack.
 //!
-//! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.scheduler.incarnation`) only
+//! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.extras.hosts.scheduler.incarnation`) only
 //! when a socket has become ready, a timer of the program is due, or a request arrives. A running program is
 //! not data: it cannot be copied or saved, and it is compared and hashed by its host alone.
 mod addresses;

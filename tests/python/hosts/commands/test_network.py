@@ -172,7 +172,7 @@ def test_packets_and_lines_of_commands_run_no_python(monkeypatch):
     """)
     with dl.Hosts({"server": ECHO, "a": client}, network=dl.Network(latency="10ms")) as hosts:
         hosts.run_for("0.5s")
-        monkeypatch.delattr("distlab.hosts.scheduler.incarnation.Incarnation.turn")
+        monkeypatch.delattr("distlab.extras.hosts.scheduler.incarnation.Incarnation.turn")
         assert hosts.run_for("2s").log("a").count("x") > 50
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.hosts.commands import command_lookup
-from distlab.hosts.scheduler import output
+from distlab.extras.hosts.commands import command_lookup
+from distlab.extras.hosts.scheduler import output
 from support.host_commands import compiled, printed, python, sh
 from support.processes import needs_virtual_clock
 

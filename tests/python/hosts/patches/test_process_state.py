@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.hosts.files import initial_files
-from distlab.hosts.scheduler import output
+from distlab.extras.hosts.files import initial_files
+from distlab.extras.hosts.scheduler import output
 
 
 def state():

@@ -12,7 +12,7 @@ from types import BuiltinFunctionType
 import pytest
 
 import distlab as dl
-from distlab.hosts.patches.tools.redirect import redirect_builtin, undone_on_error
+from distlab.extras.hosts.patches.tools.redirect import redirect_builtin, undone_on_error
 from support.scripts import run_script
 
 

@@ -11,8 +11,8 @@ from textwrap import dedent
 import pytest
 
 import distlab as dl
-from distlab.hosts.files.initial_files import InitialFiles
-from distlab.hosts.python.command_line import parse_command_line
+from distlab.extras.hosts.files.initial_files import InitialFiles
+from distlab.extras.hosts.python.command_line import parse_command_line
 from support.platforms import WINDOWS
 from support.tiers import scaled
 

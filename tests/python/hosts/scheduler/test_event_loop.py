@@ -282,7 +282,7 @@ def test_debug_mode_reports_blocking_callbacks_and_calls_from_threads(run, caplo
     with caplog.at_level(logging.WARNING, "asyncio"):
         handle, task, _ = run(main)
     assert "took 2.000 seconds" in caplog.text
-    assert f"created at {__file__}" in handle and "created at" in task and "distlab/hosts" not in task
+    assert f"created at {__file__}" in handle and "created at" in task and "distlab/extras/hosts" not in task
     assert sys.get_coroutine_origin_tracking_depth() == 0
 
 

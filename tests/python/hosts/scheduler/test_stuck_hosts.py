@@ -8,8 +8,8 @@ import threading
 import pytest
 
 import distlab as dl
-from distlab.hosts.scheduler import stuck
-from distlab.hosts.scheduler.current import outside_hosts, running
+from distlab.extras.hosts.scheduler import stuck
+from distlab.extras.hosts.scheduler.current import outside_hosts, running
 from support.platforms import about
 from support.tiers import slow
 
@@ -19,8 +19,8 @@ import pytest
 import sys
 import threading
 import distlab as dl
-from distlab.hosts.scheduler import stuck
-from distlab.hosts.scheduler.current import outside_hosts, running
+from distlab.extras.hosts.scheduler import stuck
+from distlab.extras.hosts.scheduler.current import outside_hosts, running
 
 held = threading.Lock()
 held.acquire()

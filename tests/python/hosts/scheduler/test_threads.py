@@ -14,7 +14,7 @@ from threading import Thread, current_thread, get_ident, main_thread
 import pytest
 
 import distlab as dl
-from distlab.hosts.scheduler import threads
+from distlab.extras.hosts.scheduler import threads
 
 
 def on_host(function, *arguments):
@@ -200,7 +200,7 @@ def test_outside_gets_the_real_methods_and_signatures():
 
 
 def test_wait_for_a_lock_of_the_outside_is_refused(monkeypatch):
-    monkeypatch.setattr("distlab.hosts.python.locks.OUTSIDE_SECONDS", 0.01)
+    monkeypatch.setattr("distlab.extras.hosts.python.locks.OUTSIDE_SECONDS", 0.01)
     lock = threading.Lock()
     with lock:
         assert on_host(lambda: (lock.locked(), lock.acquire(False))) == (True, False)

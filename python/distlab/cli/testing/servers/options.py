@@ -17,13 +17,13 @@ from .... import units
 from ...._core import Addresses, History, Router
 from ....errors import HistoryError, ParameterError
 from ....errors.vacuous import quietly
-from ....hosts import arguments as checks
-from ....hosts.commands.running import checked_command
-from ....hosts.files.initial_files import checked_files
-from ....hosts.files.prepared_disks import PreparedDisk
-from ....hosts.scheduler.resolver import LOCALHOST, dotted
-from ....hosts.serving import ManagedClient
-from ....processes.workload import Settings as WorkloadSettings
+from ....extras.hosts import arguments as checks
+from ....extras.hosts.commands.running import checked_command
+from ....extras.hosts.files.initial_files import checked_files
+from ....extras.hosts.files.prepared_disks import PreparedDisk
+from ....extras.hosts.scheduler.resolver import LOCALHOST, dotted
+from ....extras.hosts.serving import ManagedClient
+from ....extras.processes.workload import Settings as WorkloadSettings
 from ...definitions import load_definition
 from .templates import command_of
 
@@ -46,7 +46,7 @@ class ServerOptions:
     ----------
     programs, client, files, addresses
         As for :class:`distlab.Hosts`.
-    common : distlab.processes.workload.Settings
+    common : distlab.extras.processes.workload.Settings
         The options that tests of ``--bin`` have too. Its nemesis has ``kill`` for each of the ``crashes``.
     operations, models, clients : list of str
         The kinds of request, the consistency models, and the names of the client hosts.

@@ -19,7 +19,7 @@ from ...._core import Router, nanoseconds
 from ...._usercode.tracebacks import wording
 from ....cluster.faults.crash_points import CrashSearch
 from ....cluster.faults.plan import Plan, from_core
-from ....processes.log_index import LogIndex
+from ....extras.processes.log_index import LogIndex
 from .clients import Clients
 from .options import CRASHES, ServerOptions
 from .results import check

@@ -11,7 +11,7 @@ import distlab as dl
 
 from ....cluster.faults.delta_debugging import minimize
 from ....cluster.faults.plan import Plan, PlanPart, _describe
-from ....experiments.stories.host_crashes import crash_details
+from ....extras.hosts.swarms.crashes import crash_details
 from ....widgets._pages.page import shorten
 from .clients import accesses_of
 

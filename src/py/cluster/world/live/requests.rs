@@ -22,7 +22,7 @@ pub(super) fn from_failure(py: Python<'_>, name: &str, failure: Failure) -> PyEr
     match failure {
         Failure::Outside(text) => LiveError::new_err(format!("node '{name}': {text}")),
         Failure::Exception(packed) => py
-            .import("distlab.live.shipping")
+            .import("distlab.extras.live.shipping")
             .and_then(|it| it.call_method1("unpack_error", (name, PyBytes::new(py, &packed))))
             .map_or_else(|error| error, PyErr::from_value),
     }

@@ -1,0 +1,1 @@
+"""The readers of request logs and CSV files, for ``RequestTrace.read``. ``formats.py`` chooses one."""
