@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use distlab_components::content::Content;
-use distlab_protocols::{AnyCall, AnyNode, gfs, map_reduce};
+use distlab_protocols::{AnyCall, AnyNode, gfs, mapreduce};
 use distlab_sim::{Config, DiskModel, Distribution, Fault, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;
 
@@ -131,13 +131,13 @@ fn sort(share: u32) -> (World<AnyNode>, distlab_sim::OpId) {
     let mut world = world(network, Some(18 * MIB));
     let config = Arc::new(files(64 * MIB, 5 * S, machines * 2 / 5));
     let client = || gfs::Node::Client(gfs::Client::new(config.clone(), u32::MAX));
-    let costs = map_reduce::Costs {
+    let costs = mapreduce::Costs {
         startup: 52 * S,
         sort: Some(54 * MIB / 10),
         write: Some(27 * MIB / 10),
-        ..map_reduce::Costs::default()
+        ..mapreduce::Costs::default()
     };
-    let own = Arc::new(map_reduce::Config {
+    let own = Arc::new(mapreduce::Config {
         coordinator,
         first: NodeId(1),
         count: machines,
@@ -151,28 +151,28 @@ fn sort(share: u32) -> (World<AnyNode>, distlab_sim::OpId) {
     let spawn = |world: &mut World<AnyNode>, name: &str, node| {
         world.spawn_new(name, AnyNode::MapReduce(node));
     };
-    spawn(&mut world, "master", map_reduce::Node::Files(master(&config, machines)));
+    spawn(&mut world, "master", mapreduce::Node::Files(master(&config, machines)));
     for id in 0..machines {
         let server = gfs::Node::Server(gfs::Server::new(config.clone()));
-        let machine = map_reduce::Machine::new(own.clone(), server, client());
-        spawn(&mut world, &format!("m{id}"), map_reduce::Node::Machine(machine));
+        let machine = mapreduce::Machine::new(own.clone(), server, client());
+        spawn(&mut world, &format!("m{id}"), mapreduce::Node::Machine(machine));
     }
-    let node = map_reduce::Coordinator::new(own, vec![u32::MAX; machines as usize], client());
-    spawn(&mut world, "coordinator", map_reduce::Node::Coordinator(node));
+    let node = mapreduce::Coordinator::new(own, vec![u32::MAX; machines as usize], client());
+    spawn(&mut world, "coordinator", mapreduce::Node::Coordinator(node));
     for place in 0..5 {
         let node = NodeId(1 + (2 * place + 1) * machines / 10);
         world.apply(&Fault::DiskSlow { node, factor: 14.4, extra: 0 }).unwrap();
     }
     world.run_until(0).unwrap();
     let (maps, reduces, split) = (of(15_000), of(4_000), 64 * MIB);
-    let call = map_reduce::Call::Files(install(machines, u64::from(maps) * split));
+    let call = mapreduce::Call::Files(install(machines, u64::from(maps) * split));
     world.call(NodeId(0), AnyCall::MapReduce(call)).unwrap();
     let piece = split * 9 / 8 / u64::from(reduces);
-    let job = map_reduce::Job {
-        input: map_reduce::Input::Parts { path: "/in".into(), count: maps, bytes: split },
-        pieces: map_reduce::Pieces::Even(piece),
+    let job = mapreduce::Job {
+        input: mapreduce::Input::Parts { path: "/in".into(), count: maps, bytes: split },
+        pieces: mapreduce::Pieces::Even(piece),
         reduces,
-        output: map_reduce::Output::Bytes(piece * u64::from(maps)),
+        output: mapreduce::Output::Bytes(piece * u64::from(maps)),
         backups: 30,
         exact: false,
         after: None,
@@ -180,6 +180,6 @@ fn sort(share: u32) -> (World<AnyNode>, distlab_sim::OpId) {
         delays: Vec::new(),
     };
     world.run_until(10 * MS).unwrap();
-    let op = world.call(coordinator, AnyCall::MapReduce(map_reduce::Call::Submit(Arc::new(job)))).unwrap();
+    let op = world.call(coordinator, AnyCall::MapReduce(mapreduce::Call::Submit(Arc::new(job)))).unwrap();
     (world, op)
 }

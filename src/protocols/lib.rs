@@ -40,7 +40,7 @@ protocols! {
     /// Raft consensus on a replicated log (lecture notes, section 2.3).
     raft => Raft,
     /// Transaction isolation by optimistic validation or by locking (lecture notes, section 2.6.1).
-    concurrency_control => ConcurrencyControl,
+    transactions => ConcurrencyControl,
     /// Two-phase commit, which blocks while the coordinator is down (lecture notes, section 2.6.2).
     two_phase_commit => TwoPhaseCommit,
     /// Three-phase commit, which does not block if crashes are the only faults (lecture notes, section
@@ -89,11 +89,11 @@ protocols! {
     /// Dynamo: a highly available, eventually consistent key-value store (lecture notes, section 2.12).
     dynamo => Dynamo,
     /// Distributed shared memory (lecture notes, section 2.8).
-    shared_memory => SharedMemory,
+    dsm => SharedMemory,
     /// Spanner: externally consistent transactions over replicated groups (lecture notes, section 2.13).
     spanner => Spanner,
     /// MapReduce on the machines that store the input files (lecture notes, section 2.10).
-    map_reduce => MapReduce,
+    mapreduce => MapReduce,
     /// Load balancing over a pool of servers with queues (lecture notes, sections 1.1.3 and 2.9).
     load_balancer => LoadBalancer,
     /// Single-decree Paxos: consensus on one value.

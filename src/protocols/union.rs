@@ -62,6 +62,23 @@ macro_rules! union {
     };
 }
 
+/// The name of a protocol's module in serialized data, which is that of its variant in snake case. Saved files have
+/// it, so it stays when a module is renamed.
+macro_rules! stored_name {
+    (dsm) => {
+        "shared_memory"
+    };
+    (mapreduce) => {
+        "map_reduce"
+    };
+    (transactions) => {
+        "concurrency_control"
+    };
+    ($module:ident) => {
+        stringify!($module)
+    };
+}
+
 /// Declares the protocol modules and their union. The union is itself a protocol whose handlers dispatch on the
 /// variant, so a mixed world runs on the same engine with one more `match`.
 macro_rules! protocols {
@@ -319,8 +336,8 @@ macro_rules! protocols {
             fn changed(msg: &AnyMsg, path: &str, value: &distlab_sim::Json) -> Result<AnyMsg, String> {
                 match msg { $(AnyMsg::$Variant(inner) => {
                     // A path may name the protocol, as it may name any other variant.
-                    let path = if path == stringify!($module) { "" } else { path };
-                    let path = path.strip_prefix(concat!(stringify!($module), ".")).unwrap_or(path);
+                    let path = if path == stored_name!($module) { "" } else { path };
+                    let path = path.strip_prefix(concat!(stored_name!($module), ".")).unwrap_or(path);
                     $module::Node::changed(inner, path, value).map(AnyMsg::$Variant)
                 })* }
             }
@@ -362,7 +379,7 @@ macro_rules! protocols {
         /// the name is unknown.
         pub fn invariants_of(protocol: &str) -> &'static [&'static str] {
             match protocol {
-                $(stringify!($module) => <<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS,)*
+                $(stored_name!($module) => <<$module::Node as Protocol>::Monitor as Monitor<$module::Node>>::INVARIANTS,)*
                 _ => AnyMonitor::INVARIANTS,
             }
         }

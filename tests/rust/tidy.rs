@@ -144,7 +144,9 @@ fn protocols_in_bindings(file: &File) -> Vec<String> {
 fn ordered_collections(file: &File) -> Vec<String> {
     let words = ["HashMap", "HashSet", "RandomState", "Instant", "SystemTime"];
     let is_exempt = file.is_binding()
-        || ["src/extras/live/", "src/extras/tracer/", "src/extras/disk/"].iter().any(|folder| file.path.starts_with(folder));
+        || ["src/extras/live/", "src/extras/tracer/", "src/extras/disk/"]
+            .iter()
+            .any(|folder| file.path.starts_with(folder));
     if !file.path.starts_with("src/") || !file.is_rust() || is_exempt {
         vec![]
     } else {

@@ -28,8 +28,9 @@ pub fn initialize_numpy(py: Python<'_>) {
     // The numpy crate initializes itself on first use by running Python code, and panics if Ctrl-C interrupts
     // that. A first use at the end of a long call is likely to meet a pending Ctrl-C, so initialize it now.
     // A live node uses no arrays, and must start quickly.
-    let is_live_node =
-        py.import("__main__").and_then(|it| it.getattr("__spec__")?.getattr("name")?.eq("distlab.extras.live.node"));
+    let is_live_node = py
+        .import("__main__")
+        .and_then(|it| it.getattr("__spec__")?.getattr("name")?.eq("distlab.extras.live.node"));
     if !is_live_node.unwrap_or(false) {
         drop(numpy::PyArrayMethods::readonly(&numpy::PyArray1::<u8>::from_vec(py, Vec::new())));
     }

@@ -23,10 +23,10 @@ use distlab_sim::{NodeId, SortedMap, Time};
 use super::leader::{Proposal, Stage, TxnState};
 use super::moving::Ownership;
 use super::{Group, GroupCx};
-use crate::concurrency_control::lock_waits;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Share};
 use crate::spanner::rules::{InquiryAction, commit_stamp, inquiry_action};
+use crate::transactions::lock_waits;
 
 impl Group {
     /// Handles a client's commit request, which may be a retransmission.

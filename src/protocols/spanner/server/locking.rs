@@ -15,9 +15,9 @@ use distlab_components::store::tablet::{Owner, Stamp};
 use super::leader::{Stage, TxnState};
 use super::moving::Ownership;
 use super::{Group, GroupCx};
-use crate::concurrency_control::lock_waits;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{LockedRead, Msg, Share, Ticket};
+use crate::transactions::lock_waits;
 
 impl Group {
     /// Requests a shared lock for a read. The client gets its response when the lock is granted.

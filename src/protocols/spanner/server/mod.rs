@@ -141,7 +141,7 @@ impl GroupCx<'_, '_> {
         self.serving([("member", (txn, self.group))], reason, body);
     }
 
-    /// Does for a group what [`interrupt`](crate::concurrency_control::lock_waits::interrupt) does for a node.
+    /// Does for a group what [`interrupt`](crate::transactions::lock_waits::interrupt) does for a node.
     fn interrupt(&mut self, txn: Txn, reason: &str, body: impl FnOnce(&mut GroupCx<'_, '_>)) {
         let groups = self.config.groups.len() as u32;
         let names = |kind: &'static str| (0..groups).map(move |group| (kind, (txn, group)));
