@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import fields as dataclass_fields
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 
@@ -30,7 +31,7 @@ from .by_hand import ByHand
 from .clients.method import OwnWorkloads
 from .faults._durations import in_nanoseconds
 from .faults.disk_errors import refuse_disk_errors
-from .faults.fault_effects import NEMESIS_RULES
+from .faults.fault_effects import NEMESIS_RULES, NO_TIME, FaultEffects
 from .faults.first_start import has_only_started, interrupt_first_start
 from .faults.groups import FaultGroup, is_selective, nemesis_plan, whole
 from .faults.handler_crashes import HandlerCrashes
@@ -137,7 +138,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
     _network_loss: float | None = None  # the probability that the network was created with; None if not recorded
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     # The attributes to save, besides those of base classes.
-    _kept: ClassVar[tuple[str, ...]] = ("_loaded", "_has_instant_disk", "_network_loss", "_step_ns")
+    _kept: ClassVar[tuple[str, ...]] = ("_loaded", "_network_loss", "_step_ns")
     _regions: NodeRegions
 
     def __init__(
@@ -169,7 +170,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
         if isinstance(network.places, Mapping):
             settings["network"]["places"]["of"] = self._assign_regions(sites_by_name(network.places), nodes)
             self._regions.region_names = tuple(region_names(network.places))
-        self._note_settings(settings)
+        self._effects = FaultEffects.of(settings)
+        self._note_service([(None, settings.get("service", NO_TIME))])
         self._network_loss, self._step_ns = settings["network"]["loss"], self._pace(given).step_ns
         self._create_world(settings, nodes)
         if isinstance(service, Mapping):
@@ -177,8 +179,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
         if check_invariants is not False:
             self.watch(check_invariants)
         if isinstance(given["disk"], Disk):
-            self._check_disk(given["disk"])
-        self._has_instant_disk = disk._stays_instant() and bool(self._world.python_nodes())
+            self._effects.check_disk(self, given["disk"])
+        self._effects.has_instant_disk = disk._stays_instant() and bool(self._world.python_nodes())
         if self._regions.node_regions is not None:
             self._regions.warn_of_missing_servers(self)
         self._derive_tolerance()
@@ -344,7 +346,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
         given = [*map(Hazard.of, hazards)]
         drawn = draw(given, self.seed if seed is None else units.seed(seed))
         self._plan_faults(plan := planned(drawn))
-        self._check_nemesis(given, drawn, draw)
+        self._effects.check_nemesis(self, given, drawn, draw)
         if groups:
             NEMESIS_RULES.check(given, "zones")
         return plan
@@ -402,7 +404,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
         # Outside the record, which would drop the call if a filter turned the warning into an error.
         self._note_faults([(self._now, fault)])
         self._check_plan([(self._now, fault)])
-        self._check_roles()
+        self._effects.check_roles(self)
         return self
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
@@ -419,7 +421,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
         if not self._world.client_count:  # those clients are placed by name
             self._regions.verify(self._world)
         self._regions.warn_of_idle_clients(self._world)
-        self._check_roles()
+        self._effects.check_roles(self)
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> int:
         return self._world.add_lie(function)
@@ -502,7 +504,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
 
     def _unshare(self) -> None:
         """Copy the attributes that change in place, which a new copy still shares with its original."""
-        self._regions = replace(self._regions)
+        self._regions, self._effects = replace(self._regions), replace(self._effects)
 
     @journaled
     def snapshot(
@@ -911,7 +913,12 @@ _PREDICATES = "predicates"
 _MEMORIES = "memories"
 """Key of the saved memories of those invariants, by name."""
 
-_KEPT_BY_MEMBERS = {"_node_regions": "_regions", "_region_names": "_regions", "_reconfigurations": "_journal"}
+_KEPT_BY_MEMBERS = {
+    "_node_regions": "_regions",
+    "_region_names": "_regions",
+    "_reconfigurations": "_journal",
+    **{f"_{field.name}": "_effects" for field in dataclass_fields(FaultEffects)},
+}
 """The member that holds the value of each of these saved keys, in the field of that name without the underscore."""
 
 _classes: dict[str, type[Cluster]] = {}

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from ..checkers.records import Trace
     from ..experiments.swarms.harness import Harness
     from .base import Cluster
+    from .faults.fault_effects import FaultEffects
     from .faults.groups import FaultGroup
     from .faults.plan import Plan
     from .faults.tolerance import Tolerance
@@ -80,6 +81,7 @@ class ReaderInterface(_PackageMembers):
     _world: World  # the simulator
     _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _journal: Journal  # the arguments of the constructor, and the calls since
+    _effects: FaultEffects  # what its faults can act on
     _scheduled: list[tuple[int, Callable[[Any], object]]]  # Python code with its time in ns, sorted by that time
     _hardware_name: str | None = None  # None for the user's own hardware, and for real machines
     _had_costs: bool = False  # whether it has run with default costs, which a search has then removed

@@ -14,7 +14,7 @@ from .._core import World
 from ..errors import ClusterBusy, LiveError
 from ..units import Duration
 from .base import Cluster
-from .faults.fault_effects import Uses
+from .faults.machine_use import Uses
 from .faults.plan import Plan
 from .replay.journal import journaled
 

@@ -14,6 +14,7 @@ from ..errors.guesses import explains_options, suggests_options
 from ..measure.caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..units import Duration
 from .faults import watching
+from .faults.fault_effects import FaultEffects
 from .faults.injection import Schedule
 from .interface import ClusterInterface, SwarmState
 from .options import TraceLevel
@@ -30,7 +31,7 @@ __all__ = ["Timed"]
 
 def initial_attributes() -> dict[str, Any]:
     """Return the attributes that every cluster begins with, also one that is created without its constructor."""
-    members = {"_journal": Journal(), "_regions": NodeRegions(), "_swarm": SwarmState()}
+    members = {"_journal": Journal(), "_effects": FaultEffects(), "_regions": NodeRegions(), "_swarm": SwarmState()}
     return {**members, "_scheduled": [], "_lineage": object()}
 
 

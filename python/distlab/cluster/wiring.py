@@ -10,7 +10,8 @@ from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
-from .faults.fault_effects import DEFAULT_TIME, FaultEffects
+from .faults.fault_effects import DEFAULT_TIME
+from .faults.machine_use import MachineUse
 from .replay.journal import journaled
 
 __all__ = ["Wiring"]
@@ -22,7 +23,7 @@ WILDCARD = "*"
 """The wildcard in a mapping of service times, for all nodes or kinds that are not listed."""
 
 
-class Wiring(FaultEffects):
+class Wiring(MachineUse):
     """Scripts the outcomes of individual messages, and sets the service times of nodes."""
 
     _kept: ClassVar[tuple[str, ...]] = ("_limits_clients",)
@@ -137,9 +138,9 @@ class Wiring(FaultEffects):
 
     def _exempt_from_service(self, kinds: Iterable[str]) -> None:
         """Give calls of these kinds a service time of 0, in a cluster that was created with service times."""
-        if self._served_nodes:
+        if self._effects.served_nodes:
             # The service time of a node takes precedence over that of a kind.
-            nodes = sorted({WILDCARD, *self._served_nodes} - {DEFAULT_TIME})
+            nodes = sorted({WILDCARD, *self._effects.served_nodes} - {DEFAULT_TIME})
             self._serve(dict.fromkeys(nodes, dict.fromkeys(kinds, 0)))
 
 

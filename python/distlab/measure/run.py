@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 from .._core import World
 
 if TYPE_CHECKING:
+    from ..cluster.faults.fault_effects import FaultEffects
     from ..cluster.run_view import RunView
     from ..cluster.traits import Traits
 
@@ -49,9 +50,8 @@ class MeasuredRun(Protocol):
 
     # Whether anything but the load can explain a timeout
     _is_real_time: bool
+    _effects: FaultEffects
 
-    @property
-    def _fault_kinds(self) -> frozenset[str] | None: ...
     def _is_built_faulty(self) -> bool: ...
     def _has_lossy_network(self) -> bool: ...
 

@@ -8,7 +8,7 @@ from typing import Any, Unpack
 from .. import units
 from .._core import nanoseconds
 from ..cluster import Cluster, Op, Traits
-from ..cluster.faults.fault_effects import Uses
+from ..cluster.faults.machine_use import Uses
 from ..cluster.faults.scenarios import Limit
 from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.hardware import default_to

@@ -11,7 +11,7 @@ from .. import units
 from .._support._room import fits
 from .._support._rules import Rules, needs, refused
 from ..cluster import Op, Traits
-from ..cluster.faults.fault_effects import Uses
+from ..cluster.faults.machine_use import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.hardware import at_least, state

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 from .. import units
 from .._compat._saved import savable
 from ..cluster import Cluster, Traits
-from ..cluster.faults.fault_effects import Uses
+from ..cluster.faults.machine_use import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import Tolerance
 from ..cluster.hardware import at_least

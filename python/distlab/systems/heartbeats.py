@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from .. import units
-from ..cluster.faults.fault_effects import Uses
+from ..cluster.faults.machine_use import Uses
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance

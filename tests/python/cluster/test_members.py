@@ -18,7 +18,7 @@ def test_a_fork_shares_no_member_with_its_original():
     system = site()
     fork = system.fork()
     for ours, theirs in (system, fork), (system["db"], fork["db"]):
-        for name in ("_journal", "_regions", "_swarm"):
+        for name in ("_effects", "_journal", "_regions", "_swarm"):
             assert getattr(ours, name) is not getattr(theirs, name)
     fork.run_for("10ms")["web"].drain("s0")
     assert (len(fork._journal.calls), len(fork._journal.reconfigurations)) == (1, 1)

@@ -80,7 +80,7 @@ def named_variations(cluster: ClusterInterface) -> set[str]:
 
 def has_sync_time(cluster: Cluster) -> bool:
     """Return whether a cluster or one of its parts was given a disk whose syncs take time."""
-    return any("sync" in (owner._disk_options or ()) for owner in (cluster, *cluster._named_parts().values()))
+    return any("sync" in (owner._effects.disk_options or ()) for owner in (cluster, *cluster._named_parts().values()))
 
 
 def sync_time(variations: Mapping[str, int], name: str) -> int | None:
@@ -95,8 +95,8 @@ def write_back_parts(cluster: Cluster) -> list[int | None]:
         index
         for index, owner in owners
         if owner._view.python_nodes()
-        and not owner._has_instant_disk
-        and (owner._disk_options or not cluster._has_instant_disk)
+        and not owner._effects.has_instant_disk
+        and (owner._effects.disk_options or not cluster._effects.has_instant_disk)
     ]
 
 

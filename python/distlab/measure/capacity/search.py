@@ -89,7 +89,7 @@ def find_capacity(
     bound = None if max_latency is None else units.seconds(units.positive(max_latency, "max_latency"))
     search = _Search(_in_present_state(cluster), arguments, options, bound)
     search.raise_load()
-    may_be_faster = cluster._fault_kinds is None or "slow" in cluster._fault_kinds  # by a factor below 1
+    may_be_faster = cluster._effects.may_have_had("slow")  # by a factor below 1
     best, limit = search.best(), math.inf if may_be_faster else cluster._throughput_limit(options)
     higher = (late := search.beyond(best)) and _at_most(limit, late)
     best, points = _at_most(limit, best), [_at_most(limit, point) for point in search.points]
@@ -278,7 +278,7 @@ class _Search:
         if any(options.get(name) is not None for name in ("clients", "timeout")):
             return options
         # A request that times out in a queue would be missing from the mean latency.
-        is_faulty = base._has_lossy_network() or base._fault_kinds != frozenset()
+        is_faulty = base._has_lossy_network() or base._effects.fault_kinds != frozenset()
         may_lose = is_faulty or options.get("tries", 1) != 1 or any(point.availability < 1 for point in self.points[:1])
         timeout = max(units.seconds(int(deadline_of_costs_ns([base]))), TIMEOUT_BOUNDS * self.bound)
         return {**options, "timeout": timeout if may_lose else math.inf}

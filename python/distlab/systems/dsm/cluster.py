@@ -19,7 +19,7 @@ from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ..._support._rules import Rules, needs, not_with, refused
 from ...checkers.history import History
 from ...cluster import Cluster, Traits
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import DELAYS, Tolerance
 from ...cluster.hardware import at_least, state

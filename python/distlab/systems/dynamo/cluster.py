@@ -14,7 +14,7 @@ from ..._support._rules import Rule, Rules, harmless, needs, not_with, refused
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
 from ...cluster import Cluster, Traits
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.hardware import at_least

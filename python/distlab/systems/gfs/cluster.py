@@ -14,7 +14,7 @@ from ..._support._rules import Rules, harmless
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster, Traits
-from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, Uses
+from ...cluster.faults.machine_use import NO_CHECKSUMS, NO_TORN_WRITES, Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.hardware import Pace, at_least, is_default

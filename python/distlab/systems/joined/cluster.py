@@ -20,8 +20,9 @@ from ...checkers.history import History
 from ...cluster import Cluster, Traits
 from ...cluster.base import NODE_BYTES, _class_of_protocol
 from ...cluster.faults import watching
-from ...cluster.faults.fault_effects import ALL_NODES, Uses
+from ...cluster.faults.fault_effects import ALL_NODES
 from ...cluster.faults.groups import FaultGroup
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.tolerance import Tolerance
 from ...cluster.hardware import Machine, Pace, at_least, pace_of
@@ -410,7 +411,7 @@ class System(Cluster):
 
     def _serves_part(self, name: str) -> bool:
         """Return whether the system has given a service time to any node of a part."""
-        return any(node == ALL_NODES or node.startswith(f"{name}.") for node in self._served_nodes or ())
+        return any(node == ALL_NODES or node.startswith(f"{name}.") for node in self._effects.served_nodes or ())
 
     # -- pictures -------------------------------------------------------------------------------------
 

@@ -106,7 +106,7 @@ class Part(_Base):
 
     _journal, _swarm, _warned, _whole = map(_of_system, ("_journal", "_swarm", "_warned", "_whole"))
     _last_deadline = _of_system("_last_deadline")
-    manual, _run_record, _may_have_had = map(_of_system, ("manual", "_run_record", "_may_have_had"))
+    manual, _run_record = map(_of_system, ("manual", "_run_record"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
     _trace_lapses, _trace_mark = map(_of_system, ("_trace_lapses", "_trace_mark"))
@@ -147,7 +147,7 @@ class Part(_Base):
 
     def _has_service(self) -> bool:
         """Return whether any node of this part has been given a service time."""
-        is_served = bool(self._served_nodes) or self._system._serves_part(self._part_name)
+        is_served = bool(self._effects.served_nodes) or self._system._serves_part(self._part_name)
         return is_served or isinstance(self, LoadBalancer)
 
     def __setattr__(self, name: str, value: Any) -> None:

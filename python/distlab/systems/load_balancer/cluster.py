@@ -15,7 +15,7 @@ from ... import units
 from ..._support._rules import Rule, Rules, needs, not_with, refused
 from ..._support._tables import table
 from ...cluster import Cluster, Traits
-from ...cluster.faults.fault_effects import NO_DISK, Uses
+from ...cluster.faults.machine_use import NO_DISK, Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import require_one_argument
 from ...cluster.hardware import stated

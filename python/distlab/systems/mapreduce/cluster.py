@@ -16,7 +16,7 @@ from ..._parallel._executors import checked
 from ..._support._rules import Rules, needs, not_with, refused
 from ...cluster import Traits
 from ...cluster.contents import Generated
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.hardware import at_least, state

@@ -12,7 +12,7 @@ from ... import units
 from ..._support._rules import Rules, needs, not_with, refused
 from ...checkers.history import History
 from ...cluster import Op
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.hardware import at_least, state, stated
 from ...cluster.network import Disk

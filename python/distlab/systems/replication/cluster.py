@@ -10,7 +10,7 @@ from ... import units
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster, Op
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.hardware import Pace, at_least, stretched
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled

@@ -14,7 +14,7 @@ from ..._core import decode, encode_state, machine_class, nanoseconds, state_mac
 from ..._support._rules import Rules, not_with, refused
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op, Traits
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance

@@ -10,7 +10,7 @@ from ... import units
 from ..._core import stored_value
 from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op, Traits
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.machine_use import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.hardware import at_least, stretched
