@@ -35,13 +35,7 @@ TRUSTED = frozenset(
 )
 """The packages that change only their arguments and the global random generators, or whose effects workers trap."""
 
-UNTRUSTED_PARTS = (
-    "distlab.extras.hosts",
-    "distlab.extras.live",
-    "distlab.plot",
-    "distlab.extras.processes",
-    "distlab.widgets",
-)
+UNTRUSTED_PARTS = ("distlab.extras", "distlab.plot", "distlab.widgets")
 UNTRUSTED_BUILTINS = frozenset(("__import__", "breakpoint", "display", "eval", "exec", "globals", "input"))
 UNTRUSTED_ATTRIBUTES = frozenset(("Hosts", "__globals__", "__subclasses__", "plot", "set_printoptions", "seterr"))
 

@@ -28,6 +28,7 @@ from ..errors._warn import OneCall
 from ..errors.guesses import explains_options, suggests_options
 from ..units import Duration
 from .by_hand import ByHand
+from .clients.capacity import Measured
 from .clients.method import OwnWorkloads
 from .faults._durations import in_nanoseconds
 from .faults.disk_errors import refuse_disk_errors
@@ -62,7 +63,6 @@ from .tasks import hidden_names, list_methods
 from .timing import Timed, initial_attributes
 from .traits import Traits
 from .wiring import Wiring
-from .workloads.capacity import Measured
 from .workloads.operation import Op
 from .workloads.requests import bound_request, is_named, own_protocol_errors
 from .workloads.workload import Load, Workload
@@ -397,7 +397,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
         with self._written("apply_fault", (fault,), {}):
             fault = in_nanoseconds(fault, "fault")
-            refuse_disk_errors(() if self._traits.has_files else [fault])
+            refuse_disk_errors(() if self._has_files else [fault])
             resolved = to_core(fault, self._fault_targets() if (roles := self._named_roles) else (), roles)
             with self._annotating_violations():
                 self._world.apply(resolved)

@@ -91,6 +91,34 @@ class ReaderInterface(_PackageMembers):
     _unsaved_invariants: tuple[str, ...] = ()  # the functions that a loaded cluster had watched, until it does again
     _part_name: str = ""  # the name of a part in its system; empty for a whole cluster
 
+    # Only one class or family overrides each of these.
+    _forks_by_replay: ClassVar[bool] = False
+    """Whether a fork repeats the run, and so costs as much as the run so far."""
+    _has_files: ClassVar[bool] = False
+    """Whether the nodes use files, whose operations can fail."""
+    _has_long_faults: ClassVar[bool] = False
+    """Whether some random faults must outlast timeouts of several seconds."""
+    _is_joined: ClassVar[bool] = False
+    """Whether the cluster joins others, and runs no protocol of its own. ``_locate(node)`` finds a node's part."""
+    _is_one_object: ClassVar[bool] = False
+    """Whether the whole cluster stores a single object, so that calls from other parts need no keys."""
+    _serves_at_once: ClassVar[bool] = False
+    """Whether it needs no start-up, such as an election, so that statistics count even slow first requests."""
+    _timeout_advice: ClassVar[str] = "a longer timeout="
+    """The options that prevent the timeouts of ``Traits.timeout_notes`` on a slow network."""
+    _roles_taken: ClassVar[tuple[str, ...]] = ()
+    """The roles that nodes announce in notes. The first is the initial one."""
+    _role_names: ClassVar[Mapping[str, str]] = {}
+    """The name in plots of each role that ``status()`` names differently."""
+    _term_name: ClassVar[str] = ""
+    """The player's word for the number of a new role. By default "term" for the roles of elections, else "epoch"."""
+    _shows_note_numbers: ClassVar[bool] = False
+    """Whether the player shows the number of every note, because none is an internal serial number."""
+    _has_rate_control: ClassVar[bool] = False
+    """Whether the player offers a control of the request rate, beside the latencies of the ``clients``."""
+    _has_hash_ring: ClassVar[bool] = False
+    """Whether the player draws the hash ring that each server has in ``_view(server)["ring"]``."""
+
     @property
     def _now(self) -> float:
         """The simulated time in seconds. Unlike ``now``, which is the user's figure, it never reports a caveat."""

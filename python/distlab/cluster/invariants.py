@@ -178,7 +178,7 @@ class Monitored(ClusterInterface):
 
     def _native_properties(self, predicates: Mapping[str, Predicate]) -> list[dict[str, Any]]:
         properties = native_properties(predicates, self._world)
-        if properties and (self._traits.forks_by_replay or not self._world.python_nodes()):
+        if properties and (self._forks_by_replay or not self._world.python_nodes()):
             raise ParameterError("check_invariants", properties[0]["name"], "no memory: that needs nodes of dl.Node")
         return properties
 

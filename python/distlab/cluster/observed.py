@@ -388,8 +388,8 @@ class Observed(ClusterInterface):
 
     def _timeline(self) -> dict[str, Any]:
         timeline: dict[str, Any] = dict(self._world.timeline())
-        timeline["roles"] = [self._traits.role_names.get(it, it) for it in timeline["roles"]]
-        timeline["noted_roles"] = list(self._traits.roles_taken)
+        timeline["roles"] = [self._role_names.get(it, it) for it in timeline["roles"]]
+        timeline["noted_roles"] = list(self._roles_taken)
         timeline["protocols"] = {"": self._traits.protocol}
         timeline["declared_roles"] = list(self._declared_roles)
         timeline["now"] = self._world.now / units.SECOND

@@ -108,7 +108,7 @@ class Timed(ClusterInterface):
     def _known_beginning(self) -> float | None:
         """Return -inf if the cluster serves at once, or None if its requests must show the end of its start-up."""
         parts = cast("Cluster", self)._whole._named_parts().values() or [self]
-        return -math.inf if all(part._traits.serves_at_once for part in parts) else None
+        return -math.inf if all(part._serves_at_once for part in parts) else None
 
     def _is_too_late(self, time_ns: int) -> bool:
         """Return whether it is an error to run until this time, or to schedule something for it."""

@@ -22,7 +22,8 @@ class Traits:
     """The properties of a cluster class, which sets them as ``_traits = Traits(...)`` in its body.
 
     A class without a record, such as a user's subclass, inherits that of its base. A new record replaces the inherited
-    one whole, so a member of a family writes ``replace(Family._traits, ...)``.
+    one whole, so a member of a family writes ``replace(Family._traits, ...)``. A property that only one class has
+    is no trait, but a member of ``interface.py`` that this class overrides.
     """
 
     protocol: str = ""
@@ -31,8 +32,6 @@ class Traits:
     """The default hardware: costs for a service, and none for a textbook algorithm or a model with costs of its own."""
     default_trace: TraceLevel = "summary"
     """The trace level that the signature shows. The class itself passes it to the constructor of ``Cluster``."""
-    forks_by_replay: bool = False
-    """Whether a fork repeats the run, and so costs as much as the run so far."""
     adds_clients: bool = False
     """Whether a workload creates its clients, although the class has no ``client()``."""
     administration: tuple[str, ...] = ()
@@ -43,12 +42,8 @@ class Traits:
     """Whether clearing a full trace also resets ``message_counts()``."""
     check_advice: str = ""
     """The sentences that say what to check instead, if the history need not be linearizable."""
-    serves_at_once: bool = False
-    """Whether it needs no start-up, such as an election, so that statistics count even slow first requests."""
     timeout_notes: tuple[str, ...] = ()
     """The labels of the notes with which a node records that it has given up waiting for another."""
-    timeout_advice: str = "a longer timeout="
-    """The options that prevent those timeouts on a slow network."""
     everyday_names: str = ""
     """The methods of all clusters that completion offers for this system too, separated by spaces; see ``tasks.py``."""
     rare_names: str = ""
@@ -59,10 +54,6 @@ class Traits:
     """The roles that several nodes have at once. Users' faults may name them, but random faults do not aim at them."""
     machine_parts: tuple[MachinePart, ...] | None = None
     """The parts of a machine that the protocol uses; a fault of another part warns. With None, it may use all."""
-    has_files: bool = False
-    """Whether the nodes use files, whose operations can fail."""
-    has_long_faults: bool = False
-    """Whether some random faults must outlast timeouts of several seconds."""
     min_load_after_repair_ns: int = 0
     """The minimum time under load after the last repair, for a fault workload that is planned back from its end."""
     breaking_point: Limit | None = None
@@ -73,10 +64,6 @@ class Traits:
     # Joined systems
     can_be_part: bool = False
     """Whether this protocol can be a part of a ``System``: it is a pool, or a store that takes reads and writes."""
-    is_one_object: bool = False
-    """Whether the whole cluster stores a single object, so that calls from other parts need no keys."""
-    has_parts: bool = False
-    """Whether the cluster joins others, and runs no protocol of its own. ``_locate(node)`` finds a node's part."""
 
     # Live clusters
     runs_live: bool = False
@@ -89,17 +76,5 @@ class Traits:
     # Plots and the player
     words: Words = field(default_factory=Words)
     """The names of its messages, timers and states in diagrams, interactive views and stories."""
-    roles_taken: tuple[str, ...] = ()
-    """The roles that nodes announce in notes. The first is the initial one."""
-    role_names: Mapping[str, str] = field(default_factory=dict)
-    """The name in plots of each role that ``status()`` names differently."""
     verbs: Mapping[str, Verb] = field(default_factory=lambda: FAULT_VERBS)
     """The actions that the player offers for a node."""
-    term_name: str = ""
-    """The player's word for the number of a new role. By default "term" for the roles of elections, else "epoch"."""
-    shows_note_numbers: bool = False
-    """Whether the player shows the number of every note, because none is an internal serial number."""
-    has_rate_control: bool = False
-    """Whether the player offers a control of the request rate, beside the latencies of the ``clients``."""
-    has_hash_ring: bool = False
-    """Whether the player draws the hash ring that each server has in ``_view(server)["ring"]``."""

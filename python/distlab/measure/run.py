@@ -21,6 +21,7 @@ class MeasuredRun(Protocol):
     # The run and its records
     _world: World
     _traits: ClassVar[Traits]
+    _timeout_advice: ClassVar[str]
 
     @property
     def _view(self) -> RunView: ...

@@ -79,5 +79,5 @@ def _timeouts_without_fault(
             "short timeout",
             SERVICE_FIGURES,
             f"nodes timed out {count:,} times without a fault, as they do if a round trip takes longer than the "
-            f"timeout, and gave up on working nodes; give the cluster {cluster._traits.timeout_advice}",
+            f"timeout, and gave up on working nodes; give the cluster {cluster._timeout_advice}",
         )

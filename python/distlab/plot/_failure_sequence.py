@@ -73,7 +73,7 @@ def counterexample_excerpt(counterexample: Counterexample) -> Excerpt:
     trace, system = counterexample._recorded_trace(), counterexample.system
     timeline = dict((trace._details or {}).get("timeline", {}))
     if timeline:
-        timeline["roles"] = [system._traits.role_names.get(role, role) for role in timeline["roles"]]
+        timeline["roles"] = [system._role_names.get(role, role) for role in timeline["roles"]]
     of_system = system._timeline()
     facts = ("protocols", "given_names", "nodes", "hosts", "lanes")
     layout = {name: of_system[name] for name in facts if name in of_system}

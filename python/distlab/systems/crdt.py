@@ -117,10 +117,10 @@ class Crdt(ReadableCluster):
         breaking_point=Limit(("wipe",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
-        is_one_object=True,
         words=WORDS,
         check_advice="A CRDT promises that its replicas converge: compare the cluster's values() after the updates",
     )
+    _is_one_object = True
     _kept = ("_config", "_kind")
     _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones
     tolerance = Tolerance(

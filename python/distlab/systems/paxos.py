@@ -136,10 +136,10 @@ class Paxos(LeaderCluster):
         runs_live=True,
         simulated_only=dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves"),
         verbs={name: verb for name, verb in VERBS.items() if name != "tick"},
-        term_name="round",
         words=WORDS,
         peer_roles=("follower",),
     )
+    _term_name = "round"
     _kept = ("_client_config", "_server_config", "_servers")
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = MUTANTS

@@ -42,7 +42,7 @@ def has_user_code(cluster: Cluster) -> bool:
 
     record = cluster._run_record()
     given = walk([record.kind, record.made, record.deeds], follow)
-    return cluster._traits.forks_by_replay or any(is_foreign(reached.value) for reached in given)
+    return cluster._forks_by_replay or any(is_foreign(reached.value) for reached in given)
 
 
 class TraceRecording(Recording):

@@ -709,7 +709,7 @@ class _FinishedPlayer(Player):
         if not has_user_code(cluster):
             with suppress(ParameterError, ManualModeError):  # it was loaded from a file, or began in manual mode
                 return self._repetition(cluster, Tables(), events)
-        return TraceRecording(cluster if cluster._traits.forks_by_replay else cluster.fork(), events)
+        return TraceRecording(cluster if cluster._forks_by_replay else cluster.fork(), events)
 
     def _repetition(self, cluster: Cluster, tables: Tables, events: int) -> Recording:
         require_repeatable(cluster)

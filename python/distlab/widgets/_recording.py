@@ -504,7 +504,7 @@ class Recording(Runner):
             }
         if summary.log is not None:
             state |= {"committed": summary.log.committed, "applied": summary.log.applied, "unit": summary.log.unit}
-        if self.cluster._traits.has_hash_ring and state["up"] and summary.role == "server":
+        if self.cluster._has_hash_ring and state["up"] and summary.role == "server":
             state["ring"] = self._read_ring(name, summary.facts.get("members"))
         return json.dumps(state, separators=(",", ":"))
 
@@ -568,7 +568,7 @@ class Recording(Runner):
             "names": names,
             "ring": ring,
             "rings": self.rings(),
-            "joined": self.cluster._traits.has_parts,
+            "joined": self.cluster._is_joined,
             "stopped": self.stopped,
             "idle": self.next_ns is None,
             "columns": columns,

@@ -35,7 +35,7 @@ def require_repeatable(cluster: Cluster) -> None:
     """Raise an error unless the recorded calls give the same run again. It may end in a violation."""
     with suppress(InvariantViolation):
         # Hosts repeat a run from a log of their own, which the player does not use.
-        (Cluster if cluster._traits.forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
+        (Cluster if cluster._forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
 
 
 def rewound(cluster: Cluster, start_ns: int) -> Cluster:

@@ -48,7 +48,8 @@ def test_only_the_classes_of_users_inherit_that_a_system_runs_live():
 
 def test_the_player_takes_its_words_from_the_record():
     class Own(dl.Raft):
-        _traits = Traits(protocol="raft", can_be_part=True, term_name="era")
+        _traits = Traits(protocol="raft", can_be_part=True)
+        _term_name = "era"
 
     for cluster, node in ((Own(3), "n0"), (dl.System({"db": Own(3)}), "db.n0")):
         assert narration.meaning(cluster, node, "request_vote") == "RequestVote"

@@ -80,7 +80,7 @@ def of_requests(load):
 
 def of_nodes(cluster):
     metrics, usage = cluster.metrics, cluster.node_load(clients=True).columns
-    if cluster._traits.protocol or cluster._traits.has_parts:  # users' nodes count kinds only on request
+    if cluster._traits.protocol or cluster._is_joined:  # users' nodes count kinds only on request
         yield "messages by kind", sum(cluster.message_counts(all_kinds=True).values()), metrics["sent"]
     yield "messages by node", [usage["sent"].sum(), usage["received"].sum()], [metrics["sent"], metrics["delivered"]]
     yield "utilization is a fraction", usage["utilization"], np.clip(usage["utilization"], 0, 1)

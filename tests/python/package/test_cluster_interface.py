@@ -21,7 +21,7 @@ from distlab.cluster.run_view import RunDriver
 from support.paths import ROOT
 
 PACKAGE = Path(dl.__file__).parent
-INTERFACE, EXPLORABLE = "cluster/interface.py", "exploring/explorable.py"
+INTERFACE, EXPLORABLE, MEASURED = "cluster/interface.py", "exploring/explorable.py", "measure/run.py"
 
 MENTION = re.compile(r"""_(?:(?<=[.'"]_)(?<!self\._)(?<!super\(\)\._)|(?<=[( ]_)(?=\w+=))[a-z]\w*\b(?! import)""")
 """Matches at least every use: an attribute, a string or a keyword. Most files therefore need not be parsed."""
@@ -129,7 +129,9 @@ def uses_in(source):
 
 def package_of(path):
     """Return the prefix of the paths in a module's package. Each system is a package, even if it is one file."""
-    return "/".join(path.split("/")[: 2 if path.startswith("systems/") else 1]) + "/"
+    if path.startswith("extras/hosts/swarms/"):  # the harness of hosts has the rights and duties of swarms
+        return "experiments/"
+    return "/".join(path.split("/")[: 2 if path.startswith(("course/", "extras/", "systems/")) else 1]) + "/"
 
 
 class Package:
@@ -147,6 +149,7 @@ class Package:
         self.for_packages = {
             "experiments/": self.declared(INTERFACE, "ClusterInterface"),
             "exploring/": self.declared(EXPLORABLE, "Explorable"),
+            "measure/": self.declared(MEASURED, "MeasuredRun"),
         }
 
     def declared(self, path, name):
@@ -167,7 +170,8 @@ class Package:
         return {kind for text in sources for kind, node in classes_in(text).items() if name in members_of(node)[0]}
 
     def allowed(self, path):
-        return self.for_readers | self.for_packages.get(package_of(path), set())
+        own = self.for_packages.get(package_of(path), set())
+        return own if package_of(path) == "measure/" else self.for_readers | own
 
     def outside(self):
         return ((path, source) for path, source in self.sources.items() if not path.startswith("cluster/"))
@@ -185,7 +189,7 @@ class Package:
         if not is_assigned and name in self.allowed(path):
             return None
         owners = self.definitions(package, name)
-        if package.rstrip("/") in self.lower_layers and owners - {"Explorable"}:
+        if package.rstrip("/") in self.lower_layers and owners - {"Explorable", "MeasuredRun"}:
             return None
         return "assigns" if is_assigned else "uses" if owners.isdisjoint(self.subclasses) else None
 
@@ -247,6 +251,8 @@ PLANTED = [
     ("checkers", "source._added", "uses _added"),
     ("exploring", "fork._steps", None),
     ("exploring", "fork._steps = []", "assigns _steps"),
+    ("measure", "run._give_up_ns()", None),
+    ("measure", "run._journal", "uses _journal"),  # it has only its own interface
     ("cluster", "cluster._added = {}", None),
 ]
 

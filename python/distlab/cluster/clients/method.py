@@ -124,7 +124,7 @@ class OwnWorkloads(ClusterInterface):
     def _uses_client_nodes(self) -> bool:
         """Whether these are users' nodes, to which a workload that names none of them adds clients."""
         traits = self._traits
-        is_other_kind = traits.protocol or traits.adds_clients or traits.has_parts
+        is_other_kind = traits.protocol or traits.adds_clients or self._is_joined
         return not (is_other_kind or self._part_name or self._is_real_time)
 
     def _start_fault_workload(self, start: float, until: float) -> None:

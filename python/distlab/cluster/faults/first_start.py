@@ -69,7 +69,7 @@ def _with_handler(plan: Plan, handler: str) -> Plan:
 def has_only_started(cluster: Cluster, plan: Plan) -> bool:
     """Return whether the only steps of a cluster were the first starts of its nodes, and a crash may split one."""
     world = cluster._world
-    is_new = not (world.now or world.events > world.node_count or cluster._traits.forks_by_replay)
+    is_new = not (world.now or world.events > world.node_count or cluster._forks_by_replay)
     return bool(is_new and world.python_nodes() and (PARTIAL_SENDS in plan._variations or cluster.metrics["writes"]))
 
 

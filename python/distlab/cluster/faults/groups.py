@@ -105,7 +105,7 @@ def free_kinds(hazards: Sequence[str | Hazard]) -> list[str]:
 
 def only_on_request(cluster: Cluster) -> set[str]:
     """Return the hazards of ``"all"`` that swarms inject only on request, since programs get errors from them."""
-    has_all = cluster._traits.has_files and set(EVERY_HAZARD) <= set(free_kinds(cluster.tolerance.hazards))
+    has_all = cluster._has_files and set(EVERY_HAZARD) <= set(free_kinds(cluster.tolerance.hazards))
     return {"disk_full"} if has_all else set()
 
 
@@ -425,7 +425,7 @@ def draw_plan(
     """
     given = [Hazard.of(hazard).to_data() for hazard in hazards]
     cluster._check_faults(hazard["strike"] for hazard in given)  # the plan may have none by chance
-    refuse_disk_errors(() if cluster._traits.has_files else (hazard["strike"] for hazard in given))
+    refuse_disk_errors(() if cluster._has_files else (hazard["strike"] for hazard in given))
     data: dict[str, Any] = {
         "hazards": given,
         "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),

@@ -56,7 +56,7 @@ class HandlerCrashes:
 
     def _take_points(self, plan: Plan, until_ns: int) -> None:
         world, kept = self._cluster._world, []
-        own = () if self._cluster._traits.forks_by_replay else world.python_nodes()
+        own = () if self._cluster._forks_by_replay else world.python_nodes()
         for part in plan._as_parts():
             if part.step or not is_in_handler(fault := part.faults[0][1][1]):
                 kept.append(part)

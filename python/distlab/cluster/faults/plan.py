@@ -475,7 +475,7 @@ class Plan(Savable, list[tuple[float, Any]]):
     def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
         """Return the plan in the simulator's form, with roles marked so that they are resolved at run time."""
         known, plan = list(cluster._world.names), cluster._resolved_plan(self)
-        refuse_disk_errors(() if cluster._traits.has_files else (fault for _, fault in plan))
+        refuse_disk_errors(() if cluster._has_files else (fault for _, fault in plan))
         others = set(plan.nodes).difference(known)
         if not others:
             return [(_ns(at), with_end_wrapped(fault)) for at, fault in plan]

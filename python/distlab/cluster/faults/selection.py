@@ -146,7 +146,7 @@ class Resolver:
             own = cluster._world.python_nodes()
             bases = {node: type(own.get(node, cluster)).__mro__ for node in cluster.nodes}
             return [node for node in bases if any(_CLASS + base.__name__ == name for base in bases[node])], []
-        is_role = name in self.present.values() or name in (*cluster._roles, *cluster._traits.roles_taken)
+        is_role = name in self.present.values() or name in (*cluster._roles, *cluster._roles_taken)
         return [], [name] if is_role else []
 
     def _find_in_parts(self, name: str) -> tuple[list[str], list[str]]:

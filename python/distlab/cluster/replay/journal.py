@@ -289,7 +289,7 @@ class RunRecord(NamedTuple):
 
     def creation(self, source: Source, call: str) -> str:
         """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""
-        if self.made is None or not self.kind._traits.forks_by_replay:
+        if self.made is None or not self.kind._forks_by_replay:
             return f"cluster = {call}"
         arguments, options = self.made
         programs = arguments[0].values() if arguments and isinstance(arguments[0], Mapping) else ()

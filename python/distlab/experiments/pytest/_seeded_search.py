@@ -92,7 +92,7 @@ class SeededSearch:
             return
         key = repr((search.within, search.beyond, search.scales, sorted({type(node).__name__ for node in objects})))
         search, run = replace(search, swarm_id=self._id + key), replace(search.run, healed=drawn.until_ns)
-        has_copies = other is None and (has_own_nodes(cluster) or cluster._traits.forks_by_replay)
+        has_copies = other is None and (has_own_nodes(cluster) or cluster._forks_by_replay)
         effects = SideEffects(cluster, run.invariants, run.eventually) if has_copies else None
         make = _copier(cluster) if has_copies else None
         cluster._driver.record_activity()
@@ -163,7 +163,7 @@ def _copier(cluster: Cluster) -> Make | None:
         record = cluster._run_record()
         return record.before([call for call in record.deeds if call.name == "endure"][-1])
 
-    if cluster._traits.forks_by_replay:  # their fork would run the programs at once
+    if cluster._forks_by_replay:  # their fork would run the programs at once
         return hosts
     try:
         origin = cluster.fork()
@@ -173,7 +173,7 @@ def _copier(cluster: Cluster) -> Make | None:
 
 
 def _may_be_long(cluster: Cluster, search: Search, drawn: Attempt) -> bool:
-    if cluster._traits.forks_by_replay:
+    if cluster._forks_by_replay:
         return drawn.strategy == "late" and not search.scales.is_fixed
     return bool(search.scales.slow_timers)
 
@@ -181,7 +181,7 @@ def _may_be_long(cluster: Cluster, search: Search, drawn: Attempt) -> bool:
 def _add_other_runs(cluster: Cluster, search: Search, drawn: Attempt, own: Tally) -> Failure | None:
     """Make the runs that a swarm makes in place of the cluster's own on copies, and add them to its tally."""
     seed, tried = cluster.seed, cast("Tried", own.tried)
-    if cluster._traits.forks_by_replay and not _may_be_long(cluster, search, drawn):
+    if cluster._forks_by_replay and not _may_be_long(cluster, search, drawn):
         return None
     with hidden_runs(), watching(), silently(), quietly():
         copy, chosen = search.begin(seed)

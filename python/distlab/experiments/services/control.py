@@ -25,7 +25,7 @@ def has_default_heals(cluster: Cluster) -> bool:
 
 def keep_origin(cluster: Cluster) -> None:
     """Keep a fork for control runs if a cluster cannot be created again, or if that would repeat an ``on_start``."""
-    if cluster._traits.forks_by_replay:
+    if cluster._forks_by_replay:
         return
     # A fork would execute scheduled code, which may refer to the original.
     if not cluster._run_record().is_complete or (cluster._view.python_nodes() and not cluster._scheduled):

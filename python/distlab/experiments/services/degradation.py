@@ -35,7 +35,7 @@ IDLE_EVENTS, MAX_EVENTS = 150, 100_000
 
 def note_failing_share(cluster: Cluster, probes: Probes) -> None:
     """Note a doubt if some of the workloads' requests still fail after the recovery time, but none without faults."""
-    doubts, is_copied = Doubts.current(), not cluster._traits.forks_by_replay
+    doubts, is_copied = Doubts.current(), not cluster._forks_by_replay
     if (is_copied and doubts.is_repetition) or not _has_relapsed(cluster._part_named(probes.part), probes.since_ns):
         return
     doubts.has_probed |= not is_copied or bool(cluster._view.python_nodes())
@@ -152,7 +152,7 @@ def note_endless_retries(cluster: Cluster, rerun: Rerun) -> None:
 def _waiting_nodes(cluster: Cluster) -> set[str]:
     """Return the nodes in Python that have not answered a request, and have not crashed since it arrived."""
     view = cluster._view
-    if cluster._traits.forks_by_replay or not (own := view.python_nodes()):
+    if cluster._forks_by_replay or not (own := view.python_nodes()):
         return set()
     ops, names = view.outcomes(), view.names
     if not (is_open := ops["replied_ns"] < 0).any() or (faults := view.known_faults()) is None:

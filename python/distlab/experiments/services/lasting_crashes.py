@@ -36,7 +36,7 @@ def is_tried(cluster: Cluster, earlier_runs: int) -> bool:
 
 def is_undecided(cluster: Cluster) -> bool:
     """Return whether a cluster has nodes in Python, and its fault model says nothing about lasting faults."""
-    if cluster._traits.forks_by_replay or not cluster._view.python_nodes():
+    if cluster._forks_by_replay or not cluster._view.python_nodes():
         return False
     return all("serves_despite" not in vars(part.tolerance) for part in (cluster, *cluster._named_parts().values()))
 

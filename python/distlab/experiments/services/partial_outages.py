@@ -124,7 +124,7 @@ class _Outage:
 
     def check(self, cluster: Cluster, suspects: list[Demand]) -> set[str]:
         """Probe a fork, or hosts themselves, and report each outage. Return the nodes that have got requests."""
-        doubts, is_copied = Doubts.current(), not cluster._traits.forks_by_replay
+        doubts, is_copied = Doubts.current(), not cluster._forks_by_replay
         sent = self._sent(cluster, self.probes.since_ns)
         last = {op.node: op.is_ok for op in sent}
         stopped = [Demand(node=node) for node in sorted(self.named) if not last.get(node)]
@@ -182,7 +182,7 @@ class _Outage:
         outage = f"no {kind}request of {name} succeeded after the repair"
         remedy = f"set Tolerance(serves_again=[{name!r}])" * (not is_named)
         is_stated = is_named and not kind and len(failed) >= MIN_SUCCESSES
-        is_raised = cluster._traits.forks_by_replay  # on hosts, an instant "info" is an exception of the client
+        is_raised = cluster._forks_by_replay  # on hosts, an instant "info" is an exception of the client
         is_refused = all(op.is_refused or (op.is_instant and not is_raised) for op in failed[:MIN_SUCCESSES])
         if not (is_stated or _is_proven(node, failed, control, MIN_SUCCESSES)):
             if failed and len(failed) == len(sent):

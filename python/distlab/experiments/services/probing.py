@@ -103,14 +103,14 @@ class Probes:
         They go to a fork, except on hosts. If that fails, the cluster gets the first round, so that its story is short.
         Returns whether a probe has succeeded.
         """
-        if not (doubts := Doubts.current()).may_probe and not (self.lasting and cluster._traits.forks_by_replay):
+        if not (doubts := Doubts.current()).may_probe and not (self.lasting and cluster._forks_by_replay):
             return True
         try:
-            probed = cluster if cluster._traits.forks_by_replay else cluster.fork()
+            probed = cluster if cluster._forks_by_replay else cluster.fork()
         except SerializationError:
             doubts.add_outage(cluster._part_named(self.part), NOT_COPIED)
             return False
-        doubts.has_probed = cluster._traits.forks_by_replay or bool(cluster._view.python_nodes())
+        doubts.has_probed = cluster._forks_by_replay or bool(cluster._view.python_nodes())
         try:
             unmet = self._probe(probed, begin_ns)
         except Exception:
@@ -233,7 +233,7 @@ class Probes:
 
     def _is_met_later(self, cluster: Cluster, demand: Demand, probe_events: int) -> bool:
         """Return whether a fork meets a demand after a long wait, unless the user has chosen the deadline."""
-        if self.lasting or cluster._traits.forks_by_replay or not has_default_heals(cluster):
+        if self.lasting or cluster._forks_by_replay or not has_default_heals(cluster):
             return False
         fork = cluster.fork()
         with suppress(Exception):  # the outage is the first failure

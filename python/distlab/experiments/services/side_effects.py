@@ -32,7 +32,7 @@ class SideEffects:
             if not record.is_complete:
                 raise Declined("the cluster cannot be created again")
             # The files, sockets and threads of hosts are simulated, and so belong to their cluster.
-            self._snapshot = Snapshot(roots, trusts_libraries=cluster._traits.forks_by_replay, packs_tables=True)
+            self._snapshot = Snapshot(roots, trusts_libraries=cluster._forks_by_replay, packs_tables=True)
         except Declined as declined:
             self._reason = str(declined)
 

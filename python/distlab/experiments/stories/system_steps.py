@@ -31,7 +31,7 @@ _EVENTS = {
 
 def is_system(cluster: Cluster) -> TypeGuard[System]:
     """Return whether a cluster joins others, without the cost of importing that class."""
-    return cluster._traits.has_parts
+    return cluster._is_joined
 
 
 def part_of(node: str) -> str:

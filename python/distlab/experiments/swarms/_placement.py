@@ -90,7 +90,7 @@ class Placement:
                 runner.put_back(runs)
                 yield from _InThreads(search, runner, cluster, chosen).tallies()
                 return
-            self._forks_by_replay, self._fingerprints = cluster._traits.forks_by_replay, list(tally.fingerprints)
+            self._forks_by_replay, self._fingerprints = cluster._forks_by_replay, list(tally.fingerprints)
             self._runs += 1
             self._events += SETUP_EVENTS + tally.evidence.events
             yield tally

@@ -105,7 +105,7 @@ class EndShrinker(Shrinker):
     def _shrink_run(self, first: Outcome, *, faults_only: bool, is_random: bool) -> None:
         cluster = first.cluster
         self._has_free_times = not tolerated(cluster, None)[1] and "lasts" not in vars(cluster.tolerance)
-        if self._is_early or faults_only or cluster._traits.forks_by_replay:
+        if self._is_early or faults_only or cluster._forks_by_replay:
             return super()._shrink_run(first, faults_only=faults_only, is_random=is_random)
         if self._broken not in RECOVERY_CHECKS and self._fails_when_idle():
             self._needs_load = True
@@ -330,7 +330,7 @@ class EndShrinker(Shrinker):
 
 def _shorten_heals(cluster: Cluster) -> bool:
     """Give a cluster of nodes in Python a short time to recover. Return False if it keeps its own."""
-    is_own = cluster._view.python_nodes() and not (cluster._traits.forks_by_replay or cluster._named_parts())
+    is_own = cluster._view.python_nodes() and not (cluster._forks_by_replay or cluster._named_parts())
     if not is_own or units.positive(cluster.tolerance.heals, "heals") <= 2 * SHORT_HEALS:
         return False
     options = cluster.tolerance._options()

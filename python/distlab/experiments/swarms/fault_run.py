@@ -489,7 +489,7 @@ def _recovers_under_full_load(cluster: Cluster, plan: Plan, criteria: dict[str, 
     if plan._after_repair_ns[0] >= LOAD_AFTER_REPAIR or cluster.tolerance.load is None:
         return False
     criteria = _from_now(cluster, criteria)
-    if not cluster._traits.forks_by_replay:
+    if not cluster._forks_by_replay:
         try:
             _start_full_load(fork := cluster.fork())
             _run(fork, Plan(), criteria, len, None, None)

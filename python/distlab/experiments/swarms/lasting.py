@@ -196,7 +196,7 @@ def require_service_despite(
     if not probes.require_service(cluster, begin_ns):
         return False
     # Requests for a named node may rightly fail with it.
-    may_probe = workloads and not cluster._traits.forks_by_replay
+    may_probe = workloads and not cluster._forks_by_replay
     if may_probe and all(entry[:2] == (part, None) for entry in declared(cluster)):
         require_own_service(cluster, rerun, state, begin_ns)
     Doubts.current().checked[unchecked_guarantee(guarantee.part, guarantee.kind)] = True

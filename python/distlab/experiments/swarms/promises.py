@@ -171,7 +171,7 @@ def every_system() -> list[type[Cluster]]:
     stub = splitext(str(distlab.__file__))[0] + ".pyi"
     named = [getattr(distlab, name) for name, (home, _) in sorted(homes(stub).items()) if home.startswith("systems.")]
     clusters = [kind for kind in named if isinstance(kind, type) and issubclass(kind, Cluster)]
-    return [kind for kind in clusters if kind._traits.protocol and not kind._traits.has_parts]
+    return [kind for kind in clusters if kind._traits.protocol and not kind._is_joined]
 
 
 def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple[Promise, Swarm]:

@@ -102,7 +102,7 @@ and take the place of those within writes."""
 def tolerated(cluster: Cluster, within: Sequence[str] | None) -> tuple[list[str], list[Hazard]]:
     """Return the hazards of the fault model that ``within`` selects: those given by name, and the others."""
     names = free_kinds(cluster.tolerance.hazards)
-    if not cluster._traits.has_files and "disk_error" in names:
+    if not cluster._has_files and "disk_error" in names:
         refuse_disk_errors([NAMED_HAZARDS["disk_error"]])
     own = [it for it in cluster.tolerance.hazards if isinstance(it, Hazard) and not it._is_free]
     if within is None:
@@ -147,7 +147,7 @@ def _random_hazard(cluster: Cluster, name: str, rng: random.Random) -> Hazard:
     length: Any = Exponential(_one_of(MEAN_LENGTHS, rng))
     roles = cluster._declared_roles if cluster._view.python_nodes() else cluster._roles
     role = None if name in MULTI_NODE else _one_of((None, *roles), rng)
-    if cluster._traits.has_long_faults and rng.random() < LONG_SHARE:
+    if cluster._has_long_faults and rng.random() < LONG_SHARE:
         mean_gap, length = LONG_MEAN_GAP, LONG_FAULT
     return Hazard(MILD.get(name, name), Exponential(mean_gap), _fault_length(cluster, length), role=role)
 

@@ -75,7 +75,7 @@ def require_service(
     if not _untested(cluster, healed):
         _require_each_kind(cluster, healed, rerun)
         return
-    if cluster._traits.forks_by_replay:
+    if cluster._forks_by_replay:
         _probe(cluster, healed, drain, rerun)
         return
     try:
@@ -123,17 +123,13 @@ def _kinds_to_probe(cluster: Cluster, listed: set[str]) -> list[str]:
     """
     others = listed.difference(UNCONDITIONAL)
     is_sampled = cluster.seed * 0x9E3779B9 % 2**32 < PROBED_SHARE * 2**32  # follows no `seed % n`
-    if (
-        others
-        and is_sampled
-        and (nodes := cluster.nodes if cluster._traits.forks_by_replay else cluster._view.python_nodes())
-    ):
+    if others and is_sampled and (nodes := cluster.nodes if cluster._forks_by_replay else cluster._view.python_nodes()):
         sent = [op for op in sent_since(cluster, 0) if op.is_own and op.node in nodes]
         for kind in others:
             if last := [op for op in sent if op.kind == kind][-len(nodes) :]:
                 if not (last[-1].is_answered and any(op.is_ok for op in last)):
                     return sorted(listed)
-            elif not sent and cluster._is_all_python and not cluster._traits.forks_by_replay:
+            elif not sent and cluster._is_all_python and not cluster._forks_by_replay:
                 return sorted(listed)
     return sorted(listed - others)
 
@@ -181,7 +177,7 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
             return ". Nor does any succeed in a run without faults, as with a timeout that is too short"
         if len(outcomes) >= MANY and (share := np.mean(~np.isin(outcomes, (0, 1)))) >= FLAKY_SHARE:
             return f". Without faults, {share:.0%} get no response either, as with a timeout that is too short"
-    if has_default_heals(cluster._whole) and not cluster._traits.forks_by_replay:
+    if has_default_heals(cluster._whole) and not cluster._forks_by_replay:
         with suppress(Exception):  # the outage is the first failure
             whole = cluster._whole.fork()
             later, most = whole._part_named(cluster._part_name), whole._view.event_count + GRACE_EVENTS

@@ -66,7 +66,7 @@ class Length(NamedTuple):
 
 def has_own_nodes(cluster: Cluster) -> bool:
     """Return whether a cluster has instances of ``dl.Node``."""
-    return not cluster._traits.forks_by_replay and bool(cluster._view.python_nodes())
+    return not cluster._forks_by_replay and bool(cluster._view.python_nodes())
 
 
 def draw_length(cluster: Cluster, strategy: str, until_ns: int, scales: TimeScales) -> Length:

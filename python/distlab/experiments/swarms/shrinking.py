@@ -119,10 +119,10 @@ class Shrinker:
         fresh = self.run.cluster_for(self._seed, self.plan)
         self._freedom = Freedom.of(fresh, tolerated(fresh, None)[0])
         self._limited = shrinking_groups(fresh, self.plan)
-        self._has_checkpoints = not fresh._traits.forks_by_replay
+        self._has_checkpoints = not fresh._forks_by_replay
         self._has_free_requests = has_independent_requests(cluster)
         self._begin_ns, self._calls = fresh._view.now_ns, fresh.metrics["calls"]
-        self._can_convert = not (faults_only or fresh._traits.forks_by_replay or fresh._scheduled)
+        self._can_convert = not (faults_only or fresh._forks_by_replay or fresh._scheduled)
         fresh._release()
         self._events = cluster._view.event_count
         self._shrink_run(first, faults_only=faults_only, is_random=is_random)

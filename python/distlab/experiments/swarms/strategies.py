@@ -274,7 +274,7 @@ def _adversary(
 def _dense_plan(cluster: Cluster, length: Length, names: Sequence[str], own: Sequence[Hazard]) -> Plan:
     """Return frequent and short faults of a few kinds. Half of the kinds of crashes restart their node at once."""
     rng, until_ns = random.Random(f"dense {cluster.seed}"), length.until_ns
-    scale = units.seconds(length.timer_ns) or (1.0 if cluster._traits.has_long_faults else 0.1)
+    scale = units.seconds(length.timer_ns) or (1.0 if cluster._has_long_faults else 0.1)
     length_ns = until_ns - cluster._view.now_ns
     hazards, shortest = hurried(own, length_ns), units.seconds(length_ns) / 100
     for name in sorted(names, key=lambda name: rng.random() - (name == "delay" or name in CRASHES) / 3)[:4]:

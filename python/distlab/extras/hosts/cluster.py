@@ -153,12 +153,12 @@ class Hosts(Cluster):
     """
 
     _traits = Traits(
-        forks_by_replay=True,
         adds_clients=True,
-        has_files=True,
-        has_long_faults=True,
         everyday_names="call close up tolerance disk_full",
     )
+    _forks_by_replay = True
+    _has_files = True
+    _has_long_faults = True
 
     def __init__(
         self,

@@ -104,7 +104,7 @@ def cluster_ring(
         ax.set_ylim(-reach - 0.35, reach + 0.45)
     if with_logs:
         shown = {name: summaries[name].log for name in with_logs}
-        _draw_logs(ax, shown, has_columns=bool(columns), is_joined=cluster._traits.has_parts)
+        _draw_logs(ax, shown, has_columns=bool(columns), is_joined=cluster._is_joined)
     omitted = "timers are left out" if style.is_narrow(ax, NARROW) and not columns else None
     style.caption(ax, omitted, f"at {units.number_text(cluster._now)} s", style.seed_text(cluster.seed))
     return ax

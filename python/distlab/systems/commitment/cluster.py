@@ -179,11 +179,11 @@ class AtomicCommit(Cluster):
         hardware="lan",
         counts_from_trace=True,
         timeout_notes=("vote timeout", "gave up"),
-        timeout_advice="a longer vote_timeout=, and raise its other timeouts by the same factor",
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
         peer_roles=("participant",),
     )
+    _timeout_advice = "a longer vote_timeout=, and raise its other timeouts by the same factor"
     mutants: ClassVar[tuple[str, ...]] = ()
     tolerance = Tolerance(
         hazards=CRASHES,

@@ -212,10 +212,10 @@ class Dynamo(ClientCluster):
         runs_live=True,
         membership_attributes=("_changes", "_members", "_servers"),
         words=WORDS,
-        has_hash_ring=True,
         everyday_names="plot_ring",
         check_advice='Dynamo promises at most eventual consistency: use check("eventual") or staleness()',
     )
+    _has_hash_ring = True
     mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),

@@ -136,7 +136,8 @@ class System(Cluster):
     (True, True)
     """
 
-    _traits = Traits(protocol="system", has_parts=True)
+    _traits = Traits(protocol="system")
+    _is_joined = True
     _kept = (
         "_callees",
         "_first_faults",

@@ -150,7 +150,7 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
         return part
     if not isinstance(part, Cluster):
         raise ParameterTypeError(parameter, part, _PARTS)
-    is_python = not part._traits.protocol and not part._traits.forks_by_replay and part._is_all_python
+    is_python = not part._traits.protocol and not part._forks_by_replay and part._is_all_python
     if not part._traits.can_be_part and not is_python:
         raise ParameterError(parameter, part, _PARTS, f"{type(part).__name__} cannot be a part: expected {_PARTS}")
     if part._journal.made is None or part._part_name or part._world.now:

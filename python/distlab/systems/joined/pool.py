@@ -171,7 +171,7 @@ class JoinedPool(Resharding):
         """Refuse requests without keys if they would reach a store of keys."""
         for name in self._system._reached(self._part_name):
             part = self._system[name]
-            if self._system._is_store(part) and not part._traits.is_one_object and part._spec in (None, "kv"):
+            if self._system._is_store(part) and not part._is_one_object and part._spec in (None, "kv"):
                 raise ParameterError(parameter, value, f"{allowed}, since the backend {name!r} needs keys")
 
     def _server(self, name: Any, planned: Collection[str] = (), parameter: str = "server") -> str:

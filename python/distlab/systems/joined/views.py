@@ -59,7 +59,7 @@ def with_parts(system: System, timeline: dict[str, Any]) -> dict[str, Any]:
     names, parts = system._world.names, list(system._each_part())
     hosts = {node: host for node in names if (host := system._host_of(node)) != node}
     columns = {f"{part._part_name}.{node}": at for part in parts for node, at in _columns(system, part).items()}
-    shown = {role: name for part in parts for role, name in part._traits.role_names.items()}
+    shown = {role: name for part in parts for role, name in part._role_names.items()}
     return timeline | {
         "hosts": hosts,
         "given_names": given_names({part._part_name: part for part in parts}),

@@ -303,8 +303,6 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         breaking_point=Limit(("lie",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
-        has_rate_control=True,
-        serves_at_once=True,
         words=WORDS,
         peer_roles=("server", "balancer"),
         rare_names="assigned available balancers cancelled clients dropped fail_fast flush_cache policy reshard "
@@ -312,6 +310,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         check_advice="A pool stores no data: use the summary() of its workload, or put it before a store in a "
         "dl.System",
     )
+    _has_rate_control = True
+    _serves_at_once = True
     _kept: ClassVar[tuple[str, ...]] = (
         *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),
         *("_is_warmed", "_warm_loads"),

@@ -187,11 +187,11 @@ class Raft(LeaderCluster):
         runs_live=True,
         simulated_only=SIMULATED_ONLY,
         verbs=VERBS,
-        shows_note_numbers=True,
         peer_roles=("follower", "candidate"),
         rare_names="compact config durable_index forget_leader leave_joint propose read send_heartbeats set_state "
         "set_timing tick",
     )
+    _shows_note_numbers = True
     mutants = MUTANTS
     tolerance = TOLERANCE
     _kept = ("_client_config", "_server_config", "_ticks")

@@ -87,10 +87,10 @@ class ReplicatedCluster(StoreCluster):
         breaking_point=LIMIT,
         mutant_scenarios=PROVOKED,
         can_be_part=True,
-        roles_taken=(LEFT_OUT, JOINING, *SERVING),  # the first is a server's initial role
-        role_names={"outside": LEFT_OUT},
         words=WORDS,
     )
+    _roles_taken = (LEFT_OUT, JOINING, *SERVING)  # the first is a server's initial role
+    _role_names: ClassVar[Mapping[str, str]] = {"outside": LEFT_OUT}
     _scheme: ClassVar[str]
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE

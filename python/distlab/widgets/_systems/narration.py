@@ -53,7 +53,7 @@ _PLAIN = {
 
 def _part_of(cluster: Any, node: str) -> Cluster:
     """Return the cluster whose protocol a node runs: its part, in a system."""
-    return cast("Cluster", cluster._locate(node)[0] if cluster._traits.has_parts else cluster)
+    return cast("Cluster", cluster._locate(node)[0] if cluster._is_joined else cluster)
 
 
 def _vocabulary(part: Cluster) -> Vocabulary:
@@ -98,10 +98,10 @@ def _built_in_note(part: Cluster, node: str, label: str, number: int) -> str:
     if label in NODE_NOTES and number < len(names := part._view.names):
         return " " + NODE_NOTES[label].format(names[number])
     if label in ROLE_NOTES:
-        unit = part._traits.term_name or ("term" if label in ROLE_NOTES[:4] else "epoch")
+        unit = part._term_name or ("term" if label in ROLE_NOTES[:4] else "epoch")
         return f" becomes {label.replace('_', '-')} in {unit} {number}"
     if text := _vocabulary(part).note(node, label, number):
         return f": {text}"
     if label in ("step", "spike", "too slow"):
         return f": {label} ({units.duration_text(units.seconds(number))})"
-    return f": {label} {number}" if label in _COUNTED or (part._traits.shows_note_numbers and number) else f": {label}"
+    return f": {label} {number}" if label in _COUNTED or (part._shows_note_numbers and number) else f": {label}"

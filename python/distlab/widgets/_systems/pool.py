@@ -30,7 +30,7 @@ class Responses(NamedTuple):
 
 def is_pool(cluster: Cluster) -> bool:
     """Return whether a cluster is a pool in which time passes."""
-    return cluster._traits.has_rate_control and not cluster.manual
+    return cluster._has_rate_control and not cluster.manual
 
 
 def responses(pool: Any, since_ns: int) -> Responses:

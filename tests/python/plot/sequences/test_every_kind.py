@@ -19,7 +19,7 @@ import_all()
 BUILT_IN = {
     system.__name__: system
     for protocol, system in _classes.items()
-    if protocol and not system._traits.has_parts and system.__module__.startswith("distlab.")
+    if protocol and not system._is_joined and system.__module__.startswith("distlab.")
 }
 
 SAMPLE = scaled(40, 1_000)

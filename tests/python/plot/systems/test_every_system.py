@@ -205,7 +205,7 @@ def test_the_timeline_has_the_role_that_each_node_reports(name):
             for node in cluster.nodes:
                 role = cluster.status(node).get("role", NO_ROLE) if cluster.up(node) else DOWN
                 role = PAUSED if role != DOWN and cluster._world.is_paused(node) else role
-                seen.append((node, cluster.now, cluster._traits.role_names.get(role, role)))
+                seen.append((node, cluster.now, cluster._role_names.get(role, role)))
         spans = Run.of(cluster.trace).spans
         for node, time, role in seen:
             assert [it.state for it in spans[node] if it.start <= time < it.end] == [role], (seed, node, time)

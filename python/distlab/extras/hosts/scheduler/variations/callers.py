@@ -36,6 +36,7 @@ _WRAPPERS = frozenset(
 """The modules whose calls of locks and files count as those of their callers."""
 
 _CACHE = type(cache(len))
+_PATCHES = "distlab.extras.hosts.patches."
 _OWN_FOLDER = f"{Path(__file__).parents[4]}{os.sep}"
 _atomic_codes: dict[int, tuple[bool, CodeType]] = {}  # by the id of the code, which the entry keeps alive
 
@@ -115,10 +116,7 @@ def calling_frame(depth: int) -> FrameType | None:
         if is_users_code(frame):
             return frame
         # A buffered file holds its lock while it calls these methods of the raw file.
-        is_patch = module.startswith("distlab.extras.hosts.patches.") and frame.f_code.co_name not in (
-            "write",
-            "truncate",
-        )
+        is_patch = module.startswith(_PATCHES) and frame.f_code.co_name not in ("write", "truncate")
         if module not in _WRAPPERS and not is_patch:
             package = module.partition(".")[0]
             return None if package == "distlab" or package in sys.stdlib_module_names else frame

@@ -9,7 +9,7 @@ from numbers import Integral
 from typing import TYPE_CHECKING, Any, cast
 
 from ...errors import ParameterError
-from ..clients.settings import names_nodes
+from .settings import names_nodes
 
 if TYPE_CHECKING:
     from ...measure.capacity.result import Capacity
@@ -82,7 +82,7 @@ class Measured:
 
 
 def _validate(cluster: Cluster, arguments: Sequence[Any], options: Mapping[str, Any]) -> None:
-    if cluster._traits.forks_by_replay:
+    if cluster._forks_by_replay:
         problem = "capacity() cannot copy running programs. Measure workload(clients=n) for several n with dl.sweep"
         raise ParameterError("cluster", cluster, "a built-in system, or nodes of dl.Node", problem)
     if arguments and next(iter(inspect.signature(cluster.workload).parameters)) == "clients":
