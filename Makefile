@@ -153,6 +153,6 @@ $(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs few-passes
 	@touch $@
 
 # These would change how uvicorn and aiohttp run, so only the tests that need them put this folder on the path.
-.venv/native-packages: tests/python/hosts/native-packages.txt | $(BIN)/maturin
+.venv/native-packages: tests/python/extras/hosts/native-packages.txt | $(BIN)/maturin
 	rm -rf $@
 	$(BIN)/python -m pip install --quiet --no-compile --target $@ --requirement $<

@@ -118,8 +118,8 @@ def grader(case, seed, meter):
                 meter.finish("found", str(call.excinfo.value).partition("\n")[0])
 
     work = Path(tempfile.gettempdir(), "work")
-    shutil.copytree(Path(dl.__file__).parent / "assignments" / "handouts" / bug.assignment, work)
-    shutil.copy(Path(dl.__file__).parent / "assignments" / "handouts" / "pytest.ini", work)
+    shutil.copytree(Path(dl.__file__).parent / "course" / "assignments" / "handouts" / bug.assignment, work)
+    shutil.copy(Path(dl.__file__).parent / "course" / "assignments" / "handouts" / "pytest.ini", work)
     os.chdir(work)
     write_submission(bug, ".")
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)

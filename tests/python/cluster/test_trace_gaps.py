@@ -258,11 +258,11 @@ DIRECT_READERS = {
     "widgets/_excerpt.py": "holds rows that the player has recorded, and checks for dropped ones",
     "widgets/_stills/scene.py": "reads that excerpt, and says so in the caption",
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
-    "hosts/differences.py": "compares two traces only if both are complete",
+    "extras/hosts/differences.py": "compares two traces only if both are complete",
     "cluster/run_view.py": "serves the player and stories, which record a run themselves and check for dropped rows",
     "cluster/workloads/run_caveats.py": "looks for a reason to warn",
     "cli/demo.py": "passes the trace of its own run to plots",
-    "assignments/handouts/": "programs of users, which have the public methods of Trace",
+    "course/assignments/handouts/": "programs of users, which have the public methods of Trace",
     "plot/": "a plot writes Trace._lacks on its axes",
 }
 """The files and folders that use an attribute ``trace`` of a cluster or a world, each with its reason."""

@@ -15,7 +15,12 @@ from support.paths import ROOT
 
 NOT_FOR_CONSOLES = (
     *("plot/", "widgets/", "cli/report/", "systems/paxos.py", "systems/raft/portrait.py"),  # text in pictures
-    *("traffic/", "processes/_commands/messages.py", "processes/go_build/", "_support/_printable.py"),  # input
+    *(
+        "traffic/",
+        "extras/processes/_commands/messages.py",
+        "extras/processes/go_build/",
+        "_support/_printable.py",
+    ),  # input
     *("check/consistency/history/formats/notation.rs", "py/convert/duration.rs"),  # input
     "go/runtime/formatter/",  # the output of users' Go programs
 )

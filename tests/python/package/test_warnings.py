@@ -66,7 +66,7 @@ def test_only_one_module_issues_warnings_and_the_manual_lists_its_categories():
                     direct.add(path.relative_to(package).as_posix())
                 elif getattr(call.func, "id", "") == "warn":
                     categories.add(ast.unparse(call.args[0]))
-    assert direct == {"errors/_warn.py", "hosts/patches/dates.py"}  # the second imitates the standard library
+    assert direct == {"errors/_warn.py", "extras/hosts/patches/dates.py"}  # the second imitates the standard library
     manual = (ROOT / "docs/guide/simulator.md").read_text(encoding="utf-8")
     assert set(re.findall(r"^\| `(?:dl\.)?(\S+Warning)`", manual, re.M)) == categories - {"category"}
 

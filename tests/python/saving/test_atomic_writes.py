@@ -133,28 +133,31 @@ WRITING = re.compile(
 )
 
 DIRECT = {
-    ("hosts/files/prepared_disks.py", "open"): "fills a new folder",
-    ("hosts/files/prepared_disks.py", "new.truncate"): "likewise",
-    ("hosts/files/prepared_disks.py", "shutil.copyfile"): "likewise",
+    ("extras/hosts/files/prepared_disks.py", "open"): "fills a new folder",
+    ("extras/hosts/files/prepared_disks.py", "new.truncate"): "likewise",
+    ("extras/hosts/files/prepared_disks.py", "shutil.copyfile"): "likewise",
     ("_support/_keeper.py", "os.open"): "appends to the log of a process",
-    ("assignments/worker.py", "os.fdopen"): "the pipe to the grader",
-    ("assignments/worker.py", "os.open"): "the null device",
+    ("course/assignments/worker.py", "os.fdopen"): "the pipe to the grader",
+    ("course/assignments/worker.py", "os.open"): "the null device",
     ("cli/terminal.py", "open"): "the null device",
-    ("live/folder.py", "os.open"): "locks the folder",
+    ("extras/live/folder.py", "os.open"): "locks the folder",
     ("cli/scores.py", "os.open"): "likewise",
-    ("hosts/files/working_copy.py", "shutil.copy2"): "fills a host's disk",
-    ("processes/go_build/overlay.py", "(out / file).write_text"): "a temporary input of the compiler",
-    ("processes/go_build/targets.py", "(out / 'overlay.json').write_text"): "likewise",
-    ("processes/go_build/nested.py", "script.with_name('built.json').write_text"): "a temporary file of one search",
-    ("processes/_commands/supervisor.py", "(self._shared / 'changers').open"): "likewise",
-    ("processes/_commands/causes/go_switches.py", "self._path.open"): "a temporary file that a Go program maps",
-    ("processes/_commands/causes/go_switches.py", "file.truncate"): "likewise",
-    ("processes/_commands/claims.py", "old.open"): "appends what a program has appended",
-    ("processes/_commands/claims.py", "shutil.copyfileobj"): "likewise",
-    ("processes/_commands/folders.py", "path.open"): "a lock file",
-    ("processes/_commands/ledger.py", "(self.folder / waiter).write_text"): "likewise",
-    ("processes/_commands/ledger.py", "file.write_text"): "under a lock, and readers drop a partial entry",
-    ("processes/log_index.py", "os.open"): "reads the size of a log",
+    ("extras/hosts/files/working_copy.py", "shutil.copy2"): "fills a host's disk",
+    ("extras/processes/go_build/overlay.py", "(out / file).write_text"): "a temporary input of the compiler",
+    ("extras/processes/go_build/targets.py", "(out / 'overlay.json').write_text"): "likewise",
+    (
+        "extras/processes/go_build/nested.py",
+        "script.with_name('built.json').write_text",
+    ): "a temporary file of one search",
+    ("extras/processes/_commands/supervisor.py", "(self._shared / 'changers').open"): "likewise",
+    ("extras/processes/_commands/causes/go_switches.py", "self._path.open"): "a temporary file that a Go program maps",
+    ("extras/processes/_commands/causes/go_switches.py", "file.truncate"): "likewise",
+    ("extras/processes/_commands/claims.py", "old.open"): "appends what a program has appended",
+    ("extras/processes/_commands/claims.py", "shutil.copyfileobj"): "likewise",
+    ("extras/processes/_commands/folders.py", "path.open"): "a lock file",
+    ("extras/processes/_commands/ledger.py", "(self.folder / waiter).write_text"): "likewise",
+    ("extras/processes/_commands/ledger.py", "file.write_text"): "under a lock, and readers drop a partial entry",
+    ("extras/processes/log_index.py", "os.open"): "reads the size of a log",
     ("_compat/_saved.py", "draft.open"): "syncs the draft",
     ("plot/_failure_sequence.py", "style.figure_of(ax).savefig"): "writes into memory",
     ("experiments/sweeps/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
@@ -163,14 +166,14 @@ DIRECT = {
     ("_parallel/_progress.py", "open"): "the null device",
     ("_parallel/_workers.py", "os.fdopen"): "a pipe",
     ("_parallel/_workers.py", "os.open"): "the null device",
-    ("hosts/files/initial_files.py", "open"): "fills the new temporary disk of a host",
-    ("hosts/patches/filesystem/files.py", "os.open"): "opens such a file for its program",
-    ("hosts/patches/filesystem/windows_calls.py", "shutil.copyfile"): "copies such a file for its program",
-    ("hosts/patches/filesystem/windows_calls.py", "shutil.copystat"): "likewise",
-    ("hosts/commands/mounts.py", "open"): "writes the temporary system files of a host, such as its /etc/hosts",
+    ("extras/hosts/files/initial_files.py", "open"): "fills the new temporary disk of a host",
+    ("extras/hosts/patches/filesystem/files.py", "os.open"): "opens such a file for its program",
+    ("extras/hosts/patches/filesystem/windows_calls.py", "shutil.copyfile"): "copies such a file for its program",
+    ("extras/hosts/patches/filesystem/windows_calls.py", "shutil.copystat"): "likewise",
+    ("extras/hosts/commands/mounts.py", "open"): "writes the temporary system files of a host, such as its /etc/hosts",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
-    ("practice/sheets.py", "figure.savefig"): "to memory",
+    ("course/practice/sheets.py", "figure.savefig"): "to memory",
 }
 
 
@@ -203,8 +206,17 @@ def test_rust_writes_only_to_drafts_and_to_the_files_of_processes():
     writing = re.compile(r"File::(create|options)|OpenOptions|\bfs::(write|copy)\b|Sink::(create|in_place)")
     code = {path: path.read_text(encoding="utf-8").split("#[cfg(test)]")[0] for path in SOURCES.rglob("*.rs")}
     found = {path.relative_to(SOURCES).as_posix() for path, text in code.items() if writing.search(text)}
-    drafts = {"memory/reference/stream.rs", "py/tools/memory/reference.rs", "live/cluster/owner/boots.rs"}
-    logs = {"live/cluster/node/mod.rs", "live/router/network.rs", "live/storage/log.rs", "tracer/start.rs"}
-    of_commands = {"tracer/host/shared_memory.rs", "disk/crash.rs", "disk/real.rs"}
-    of_commands |= {"tracer/switches/trampolines.rs", "tracer/kernel/timers.rs", "tracer/kernel/proc.rs"}  # via /proc
+    drafts = {"memory/reference/stream.rs", "py/tools/memory/reference.rs", "extras/live/cluster/owner/boots.rs"}
+    logs = {
+        "extras/live/cluster/node/mod.rs",
+        "extras/live/router/network.rs",
+        "extras/live/storage/log.rs",
+        "extras/tracer/start.rs",
+    }
+    of_commands = {"extras/tracer/host/shared_memory.rs", "extras/disk/crash.rs", "extras/disk/real.rs"}
+    of_commands |= {
+        "extras/tracer/switches/trampolines.rs",
+        "extras/tracer/kernel/timers.rs",
+        "extras/tracer/kernel/proc.rs",
+    }  # via /proc
     assert {it for it in found if "/tests" not in it} == drafts | logs | of_commands

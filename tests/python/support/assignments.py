@@ -15,7 +15,7 @@ from distlab.errors.no_verdict import NoVerdict, judged_together
 from distlab.experiments.plugin import seed_of
 from support.paths import PYTHON_TESTS
 
-SOLUTIONS = PYTHON_TESTS / "assignments" / "solutions"
+SOLUTIONS = PYTHON_TESTS / "course" / "assignments" / "solutions"
 
 
 def source(name, solution="reference", *edits):

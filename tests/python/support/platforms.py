@@ -23,22 +23,22 @@ SUPPORTED = {
 """The features that distlab refuses on some platform, and whether this platform has them."""
 
 NEEDED_BY = {
-    "tests/python/hosts": "hosts",
+    "tests/python/extras/hosts": "hosts",
     "docs/guide/testing-an-asyncio-service.md": "hosts",
-    "tests/python/live": "live clusters",
+    "tests/python/extras/live": "live clusters",
     "docs/guide/live-clusters.md": "live clusters",
     "distlab.cluster.going_live.GoingLive.live": "live clusters",
     "docs/guide/programs-in-any-language.md": "processes",
     "distlab.extras.processes.cluster.Processes": "processes",
-    "tests/python/processes": "processes",
+    "tests/python/extras/processes": "processes",
     "tests/python/cli/test_cases.py": "processes",
     "tests/python/cli/test_flags.py": "processes",
     "tests/python/cli/test_runs.py": "processes",
     "tests/python/cli/test_run_command.py": "the tracer",
-    "tests/python/hosts/commands": "the tracer",
+    "tests/python/extras/hosts/commands": "the tracer",
     "distlab.extras.processes.run_command.run_command": "the tracer",
-    "tests/python/kernel": "the tracer",
-    "tests/python/servers": "the tracer",
+    "tests/python/extras/kernel": "the tracer",
+    "tests/python/extras/servers": "the tracer",
 }
 """The folders, files and doctests that need a feature. Folders and files are not even imported without it."""
 

@@ -1,4 +1,4 @@
-//! The parts of Linux that need more than a repeated attempt of one call. `tests/python/kernel` compares them with
+//! The parts of Linux that need more than a repeated attempt of one call. `tests/python/extras/kernel` compares them with
 //! the real kernel.
 #![allow(non_upper_case_globals)] // libc's names of system calls, used as patterns
 

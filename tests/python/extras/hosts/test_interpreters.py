@@ -55,5 +55,5 @@ def test_the_refusal_comes_before_any_patch(difference, tmp_path):
 
 
 def test_the_newest_tested_python_is_the_newest_in_the_classifiers():
-    project = (Path(__file__).parents[3] / "pyproject.toml").read_text(encoding="utf-8")
+    project = (Path(__file__).parents[4] / "pyproject.toml").read_text(encoding="utf-8")
     assert (3, max(map(int, re.findall(r"Python :: 3\.(\d+)", project)))) == interpreter.NEWEST_TESTED
