@@ -65,12 +65,12 @@ toc_object_entries_show_parents = "hide"
 
 
 def add_menu(app: Any, name: str, source: list[str]) -> None:
-    """Give the first page the menu of the manual's index, and the index of the notebooks its own."""
+    """Give the first page the menu of the manual's index, and the indexes of notebooks and extras their own."""
     if name == root_doc:
         index = Path(__file__).with_name("README.md").read_text(encoding="utf-8")
         source[0] += toctree("", ["All pages </docs/README>"]) + menu(index, "docs")
-    elif name == "notebooks/README":
-        source[0] += menu(source[0], "notebooks")
+    elif name in ("notebooks/README", "docs/extras/README"):
+        source[0] += menu(source[0], posixpath.dirname(name))
 
 
 def menu(index: str, folder: str) -> str:

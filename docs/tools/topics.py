@@ -13,7 +13,8 @@ def topics() -> dict[str, dict[str, str]]:
 
     These are the pages in ``docs`` that teach: the reference, the notebooks and the benchmarks are left out.
     """
-    index = (DOCS / "README.md").read_text(encoding="utf-8")
+    extras = (DOCS / "extras" / "README.md").read_text(encoding="utf-8")
+    index = (DOCS / "README.md").read_text(encoding="utf-8") + extras.replace("](", "](extras/")
     found = {}
     for title, path, contents in re.findall(r"^\| *\[([^\]]+)\]\(([\w/-]+)\.md\) *\|(.*)\|", index, re.MULTILINE):
         page = re.sub(r"\]\([^)]*\)", "]", (DOCS / f"{path}.md").read_text(encoding="utf-8"))  # without link targets

@@ -1,4 +1,4 @@
-// Package replicatedlog is a primary-backup log with one planted bug. See docs/guide/finding-a-flaky-test.md.
+// Package replicatedlog is a primary-backup log with one planted bug. See docs/extras/finding-a-flaky-test.md.
 package replicatedlog
 
 import "sync"

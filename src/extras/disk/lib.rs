@@ -1,4 +1,4 @@
-//! The crash model of a host's files, for Python code and commands alike. `docs/guide/files-and-crashes.md` states it.
+//! The crash model of a host's files, for Python code and commands alike. `docs/extras/files-and-crashes.md` states it.
 //!
 //! The real files always have the latest contents, like a page cache. Each operation is announced before it takes
 //! effect (`operations.rs`), and stays in an undo log (`contents.rs`, `names.rs`) until a sync covers it or it is 30 s

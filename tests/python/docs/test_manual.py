@@ -61,10 +61,14 @@ def test_no_link_is_dead(page):
         assert not anchor or anchor in anchors(target), f"{page.name}: {link}"
 
 
-def test_the_index_lists_every_page():
-    index = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
-    pages = [page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")]
-    assert [page for page in pages if f"]({page}) |" not in index] == ["README.md"]
+def test_the_indexes_list_every_page():
+    docs = ROOT / "docs"
+    unlisted = []
+    for page in docs.glob("**/*.md"):
+        folder = docs / "extras" if page.parent.name == "extras" and page.name != "README.md" else docs
+        if f"]({page.relative_to(folder).as_posix()}) |" not in (folder / "README.md").read_text(encoding="utf-8"):
+            unlisted.append(page)
+    assert unlisted == [docs / "README.md"]
 
 
 def test_only_the_installation_page_names_distlab_to_pip():

@@ -24,11 +24,11 @@ SUPPORTED = {
 
 NEEDED_BY = {
     "tests/python/extras/hosts": "hosts",
-    "docs/guide/testing-an-asyncio-service.md": "hosts",
+    "docs/extras/testing-an-asyncio-service.md": "hosts",
     "tests/python/extras/live": "live clusters",
-    "docs/guide/live-clusters.md": "live clusters",
+    "docs/extras/live-clusters.md": "live clusters",
     "distlab.cluster.going_live.GoingLive.live": "live clusters",
-    "docs/guide/programs-in-any-language.md": "processes",
+    "docs/extras/programs-in-any-language.md": "processes",
     "distlab.extras.processes.cluster.Processes": "processes",
     "tests/python/extras/processes": "processes",
     "tests/python/cli/test_cases.py": "processes",

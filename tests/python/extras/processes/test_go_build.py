@@ -54,7 +54,7 @@ def test_the_lab_fails_alike_in_another_folder_and_stays_unchanged(go, tmp_path)
 
 
 def test_the_lab_passes_with_the_fix_of_the_guide(go, tmp_path):
-    guide = (ROOT / "docs" / "guide" / "finding-a-flaky-test.md").read_text(encoding="utf-8")
+    guide = (ROOT / "docs" / "extras" / "finding-a-flaky-test.md").read_text(encoding="utf-8")
     lines = re.search(r"```diff\n(.*?)```", guide, re.DOTALL)[1].replace("    ", "\t").splitlines(keepends=True)
     old, new = ("".join(line[1:] for line in lines if line[0] == sign) for sign in "-+")
     primary = shutil.copytree(LAB, tmp_path / "lab") / "primary.go"

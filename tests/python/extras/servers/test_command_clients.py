@@ -24,7 +24,7 @@ def results(folder, *words):
 @pytest.mark.parametrize(("client", "cas"), [("etcd_grpc_client.py", ""), ("etcd_client.js", "cas,delete")])
 def test_only_the_default_reads_of_etcd_are_linearizable(tmp_path, client, cas, reads):
     require("etcd", "node", modules=["grpc"])
-    guide = (ROOT / "docs" / "guide" / "clients-for-real-servers.md").read_text()
+    guide = (ROOT / "docs" / "extras" / "clients-for-real-servers.md").read_text()
     words = shlex.split(re.search(r"distlab test (--server 'etcd[^`]*)", guide)[1].replace("\\\n", ""))
     words += ["--client", shlex.join([str(CLIENTS / client), *reads]), "--operations", f"read,write,{cas}"]
     assert results(tmp_path, *words)["valid"] is (not reads)

@@ -80,7 +80,7 @@ def test_the_keys_of_a_dead_server_go_where_nginx_sends_them(scenario):
 def test_no_option_of_a_pool_claims_to_be_one_of_envoy():
     options = dl.LoadBalancer, dl.Backlog, dl.Redispatch, dl.HealthCheck, dl.OutlierEjection
     assert not any("Envoy" in option.__doc__ for option in options)
-    page = (ROOT / "docs/guide/predicting-a-deployment.md").read_text("utf-8")
+    page = (ROOT / "docs/extras/predicting-a-deployment.md").read_text("utf-8")
     assert all("no preset" in line for line in page.splitlines() if "Envoy" in line)
 
 
