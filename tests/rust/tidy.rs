@@ -23,6 +23,10 @@ const LAYERS: [&[&str]; 13] = [
     &["union-tests", "benches"],
 ];
 
+/// The crates in `src/extras/`. Of the other crates in `src/`, only the bindings may depend on them.
+/// `logs` is exempt, since every reader uses its CSV parser.
+const EXTRAS: [&str; 4] = ["disk", "live", "maelstrom", "tracer"];
+
 /// The protocols that the bindings may name. Any other reaches Python as its serialized form.
 const BOUND_PROTOCOLS: [&str; 4] = [
     "snapshot",      // wraps any node, also one written in Python
@@ -85,6 +89,8 @@ fn layering(file: &File) -> Vec<String> {
         LAYERS.iter().position(|layer| layer.contains(&short))
     };
     let Some(own_layer) = layer(own) else { return vec![file.violation(0, "the crate is in no layer")] };
+    let may_use_extras =
+        !file.path.starts_with("src/") || file.is_binding() || file.path.starts_with("src/extras/");
     let mut section = "";
     let mut violations = vec![];
     for (number, line) in file.text.lines().enumerate() {
@@ -92,7 +98,8 @@ fn layering(file: &File) -> Vec<String> {
             section = line;
         }
         let other = line.split(['.', ' ', '=']).next().unwrap_or_default();
-        let lower = layer(other).is_none_or(|it| it < own_layer);
+        let is_extra = other.strip_prefix("distlab-").is_some_and(|it| EXTRAS.contains(&it));
+        let lower = layer(other).is_none_or(|it| it < own_layer) && (may_use_extras || !is_extra);
         if section == "[dependencies]" && other.starts_with("distlab-") && !lower {
             violations.push(file.violation(number, &format!("`{own}` must not depend on `{other}`")));
         }
@@ -514,6 +521,7 @@ fn layering_violations_are_rejected() {
     check("distlab-sim", "distlab-components", "distlab-data");
     check("distlab-check", "distlab-protocols", "distlab-sim");
     check("distlab-protocols", "distlab-py-convert", "serde");
+    check("distlab-check", "distlab-disk", "distlab-components");
     let tests = manifest("distlab-check", "dev-dependencies", "distlab-protocols");
     assert_eq!(layering(&File::new("src/a/Cargo.toml", &tests)), Vec::<String>::new());
 }

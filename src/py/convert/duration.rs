@@ -2,7 +2,7 @@
 //! numpy or pandas.
 //!
 //! Every duration of the package is read here. Text in the short form, which handlers and the cells of logs
-//! use, is parsed natively. Other text, such as `"800 msec"`, goes to `_support/_quantities.py`, whose
+//! use, is parsed natively. Other text, such as `"800 msec"`, goes to `course/questions/quantities.py`, whose
 //! notation of numbers also serves sizes and probabilities.
 use distlab_sim::{Span, Time};
 use pyo3::intern;

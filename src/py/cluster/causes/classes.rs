@@ -18,7 +18,7 @@ const TASK: &str = "reading a path";
 /// The name of an operation's part, and its number there.
 type OwnerName = (String, u64);
 
-/// The fields of a `Leg` of `cluster/workloads/causes.py`.
+/// The fields of a `Leg` of `measure/causes.py`.
 type LegFields = (Time, Time, String, String, Option<PyScope>, Option<PyScope>, bool);
 
 /// The approximate size of a leg in Python, with the part of a path that is made of it.
