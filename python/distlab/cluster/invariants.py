@@ -68,6 +68,14 @@ def invariant(predicate: Callable[..., object]) -> Callable[..., object]:
         ``request``, ``outcome`` and ``result``. A reply that waits for the disk is seen when it is sent, in one more
         call; one that a crash has lost is never seen.
 
+    Notes
+    -----
+    If a crash undoes a handler's writes, the invariant is called with two copies of ``memory``, from before and after
+    that handler. A run fails only when the invariant has failed with every copy. The memory also gets a second copy if
+    a power loss undoes writes that waited for a slow or hung disk, unless an output has already revealed them, as with
+    ``at_once=True``. The earlier copy is then from before the first lost write, so it also forgets what other nodes
+    have done since.
+
     Examples
     --------
     >>> import distlab as dl

@@ -67,8 +67,8 @@ def player(
 
     ``dl.player(cluster, start=0)`` repeats the run so far. Without ``start``, the player and its branches continue from
     now. If no event is left and no ``branches`` are given, its view also has the past. Your own code is not executed
-    again for that: of a run with such code, it has the messages and faults of a full trace. The run is repeated only
-    when you act on an earlier time.
+    again for that: of a run with such code, it has the messages and faults of a full trace, or for a pool only the
+    present. The run is repeated only when you act on an earlier time, by a click or with ``at=``.
 
     A pool has a slider for the rate of requests, with their latency beside it. A new rate starts a branch, in which the
     current workloads go on without end at that total rate; closed loops and recorded traces cannot be changed. Dynamo

@@ -247,7 +247,8 @@ class Plan(Savable, list[tuple[float, Any]]):
         """The behaviour of real machines that hosts or nodes show under this plan, by name: see :class:`Tolerance`.
 
         Each has a seed, which selects its random stream together with the cluster's seed. Variations begin when the
-        plan is applied, and are never repaired.
+        plan is applied, and are never repaired. A plan always applies those that it lists. If one part of a joined
+        system names ``"slow_syncs"``, a plan calls the slow syncs of the other parts ``"write_back"``.
 
         Examples
         --------

@@ -293,11 +293,20 @@ def swarm(
     -----
     On Linux, the default workers are forked. On macOS and Windows they start after two seconds, need ``cloudpickle``
     for the code of a script or notebook, and are used only if they can repeat one of your runs. With an executor, a
-    failed run of your own code is repeated in the calling process, to write its replay.
+    failed run of your own code is repeated in the calling process, to write its replay. The swarm raises an error if a
+    worker has another version of distlab, or if the executor ends before all runs are made.
+
+    With ``beyond``, ``within=["lie"]``, ``Tolerance(lasts=)`` or a run of less than 0.1 s, a swarm uses only
+    ``"random"``; hosts keep ``"late"`` and ``"triggered"`` with ``beyond`` and ``lasts``. ``"late"`` and ``"untimed"``
+    need a network without a bandwidth limit or degraded links.
 
     ``"late"``, ``"triggered"`` and ``"untimed"`` take the lengths of faults from the timers that nodes set, and
     ``"untimed"`` fires timers of up to a day. Beside a workload, a quarter of the seeds probe the liveness of listed
     requests other than reads and writes. If ``check`` fails after such probes, the run is repeated without them.
+
+    A crash can interrupt the first ``on_start`` of a node in Python, unless ``make`` has run the cluster, loaded it
+    from a file or changed its nodes, or a node makes over 1,000 writes as it starts. The first start is still executed
+    only once, and the restart calls ``on_start`` as usual.
 
     A failure cannot be shrunk if its handler never returned, its worker died, or it was pickled and needs a lambda or
     local function. Errors in the setup are raised, and do not count as failures.

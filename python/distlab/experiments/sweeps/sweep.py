@@ -405,7 +405,8 @@ def sweep(
         Runs the experiment: an executor of ``concurrent.futures``, loky or submitit, a client of Dask or ipyparallel,
         or any object whose ``submit`` returns an object with ``result()``. By default a pool of processes on all
         cores, or threads if the function cannot be sent to another process (such as one defined in a notebook, if
-        cloudpickle is not installed). A run that ends its worker process is a row with an ``error``.
+        cloudpickle is not installed). A run that ends its worker process is a row with an ``error``. On ipyparallel it
+        costs two engines, since it is tried twice.
     keep : path, optional
         A checkpoint file, to which every row is written as soon as it is ready. If the sweep is interrupted, call it
         again with the same file to resume: only new and failed runs are executed.

@@ -559,7 +559,9 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         warm : bool
             Whether the caches get, at the workload's start, the keys that they would hold after a long run of it and
             of the other warm workloads that are running then. Hashed keys go to the servers that the balancer uses,
-            without those whose crash it will detect.
+            without those whose crash it will detect. So none goes to a server that is drained, unhealthy or ejected,
+            or to a crashed one if the pool has health checks, ejection or retries that route around it. Of
+            several balancers, the first running one decides.
         **options
             As for :class:`distlab.Workload`.
 

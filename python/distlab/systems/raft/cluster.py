@@ -115,7 +115,8 @@ class Raft(LeaderCluster):
     sessions : bool
         Whether servers detect duplicate commands, and return the cached result instead of executing them again. Without
         sessions every retry is a new log entry: with a short ``timeout`` and a small ``max_entries``, retries can
-        overload the leader permanently.
+        overload the leader permanently. The default workload of a swarm is therefore a closed loop if there are no
+        sessions and ``max_entries`` is below 16.
     session_limit : int, optional
         The maximum number of sessions, beyond which the least recently used is evicted; by default unlimited. A client
         uses one session for each of its concurrent operations. A command of an evicted session ends with status "info"
