@@ -9,10 +9,14 @@ from typing import Any
 
 from ..._parallel._reachable import Snapshot
 from ..._parallel._workers import Declined
+from ..._support._process import ProcessLock
 from ..._usercode.hidden_runs import without_output
 from ...cluster import Cluster
 
 __all__ = ["SideEffects", "silently"]
+
+_SILENCE = ProcessLock()
+"""Keeps the blocks of two threads apart. The later would restore the silence of the earlier for good."""
 
 
 class SideEffects:
@@ -49,10 +53,11 @@ class SideEffects:
 @contextmanager
 def silently() -> Iterator[None]:
     """Discard the output and the log records of the block, since a test may read those of its own run."""
-    level = logging.root.manager.disable
-    logging.disable()
-    try:
-        with without_output():
-            yield
-    finally:
-        logging.disable(level)
+    with _SILENCE:
+        level = logging.root.manager.disable
+        logging.disable()
+        try:
+            with without_output():
+                yield
+        finally:
+            logging.disable(level)
