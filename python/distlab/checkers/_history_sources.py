@@ -17,6 +17,7 @@ from .. import units
 from .._support import _cell_values as cells
 from ..errors import HistoryError, ParameterTypeError
 from ..frames import Columns, alike
+from ..measure.statuses import INFO
 from . import _history_columns as tables
 from . import _history_text as texts
 from ._history_columns import COLUMNS, EXACT, OPTIONAL, ORDER, REQUIRED
@@ -394,7 +395,7 @@ def of_events(events: Iterable[Any]) -> list[dict[str, Any]]:
                 row = of.pop(id_)
                 code = tables.status((*status, "ok")[0], f"event {position}")
                 row.update(result=result, status=code, completed=position)
-                if code != tables.INFO:
+                if code != INFO:
                     busy.remove(row["process"])
             case ("call", id_, *_) if id_ in of:
                 raise HistoryError(f"event {position}", event, "an id that no pending call has")

@@ -109,6 +109,10 @@ class Trace(Savable):
         }
         return cls(columns, raw["dropped"], raw["level"])
 
+    def _hosts_of_guests(self) -> Mapping[str, str] | None:
+        """Return the node at which each guest of a joined system is shown; None for another cluster."""
+        return (self._timeline or {}).get("hosts")
+
     def _checked(
         self,
         what: str,

@@ -71,6 +71,11 @@ class _PackageMembers:
     _client_settings: Mapping[int, tuple[Any, ...]] = {}  # as ``ClientSettings``, by workload; never changed in place
     _default_costs: Mapping[str, Any] = {}  # those of its hardware that the user has not stated, as in ``Machine``
 
+    _serves_at_once: ClassVar[bool] = False
+    """Whether it needs no start-up, such as an election, so that statistics count even slow first requests."""
+    _roles_taken: ClassVar[tuple[str, ...]] = ()
+    """The roles that nodes announce in notes. The first is the initial one."""
+
 
 class ReaderInterface(_PackageMembers):
     """The members that every module may use: plots, widgets, the command line, live clusters and helpers of systems."""
@@ -102,12 +107,8 @@ class ReaderInterface(_PackageMembers):
     """Whether the cluster joins others, and runs no protocol of its own. ``_locate(node)`` finds a node's part."""
     _is_one_object: ClassVar[bool] = False
     """Whether the whole cluster stores a single object, so that calls from other parts need no keys."""
-    _serves_at_once: ClassVar[bool] = False
-    """Whether it needs no start-up, such as an election, so that statistics count even slow first requests."""
     _timeout_advice: ClassVar[str] = "a longer timeout="
     """The options that prevent the timeouts of ``Traits.timeout_notes`` on a slow network."""
-    _roles_taken: ClassVar[tuple[str, ...]] = ()
-    """The roles that nodes announce in notes. The first is the initial one."""
     _role_names: ClassVar[Mapping[str, str]] = {}
     """The name in plots of each role that ``status()`` names differently."""
     _term_name: ClassVar[str] = ""

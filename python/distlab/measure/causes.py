@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -92,9 +92,8 @@ def causes_during(cluster: MeasuredRun, begin_ns: int, end_ns: int, what: str) -
 
 def causes_among(trace: Trace, records: Sequence[Record], cluster: MeasuredRun | None) -> Causes:
     """Return the causes of some steps of a trace. ``cluster`` is the whole system, or None for a counterexample."""
-    timeline: Mapping[str, Any] = trace._timeline or {}
-    hosts = timeline.get("hosts", {})
-    nodes = _nodes(trace.columns["names"], lambda name: hosts.get(name, name), is_joined="hosts" in timeline)
+    hosts = trace._hosts_of_guests()
+    nodes = _nodes(trace.columns["names"], lambda name: (hosts or {}).get(name, name), is_joined=hosts is not None)
     reader = CauseReader(nodes) if cluster is None else cluster._world.cause_reader(nodes)
     rows = (records[0].rows[0] - 1, sum(records[-1].rows)) if records else (0, 0)  # from the first step's input on
     first, end = (max(row - trace.dropped, 0) for row in rows)

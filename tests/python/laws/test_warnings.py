@@ -19,12 +19,12 @@ from support.readers import ask, readers
 PACKAGE = Path(dl.__file__).parent
 
 FORWARDERS = {
-    "_support/_caveats.py",
-    "cluster/capacity/result.py",
     "errors/_warn.py",
     "experiments/sweeps/_checkpoint.py",
     "experiments/sweeps/_marks.py",
     "experiments/sweeps/sweep.py",
+    "measure/capacity/result.py",
+    "measure/caveats.py",
     "traffic/reading.py",
 }
 """The files that pass on a kind in a variable."""

@@ -15,12 +15,8 @@ from support.paths import ROOT
 
 NOT_FOR_CONSOLES = (
     *("plot/", "widgets/", "cli/report/", "systems/paxos.py", "systems/raft/portrait.py"),  # text in pictures
-    *(
-        "traffic/",
-        "extras/processes/_commands/messages.py",
-        "extras/processes/go_build/",
-        "_support/_printable.py",
-    ),  # input
+    *("traffic/", "extras/logs/", "_support/_printable.py"),  # input
+    *("extras/processes/_commands/messages.py", "extras/processes/go_build/"),  # input
     *("check/consistency/history/formats/notation.rs", "py/convert/duration.rs"),  # input
     "go/runtime/formatter/",  # the output of users' Go programs
 )

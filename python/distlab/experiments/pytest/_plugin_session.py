@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import chain, pairwise
 from typing import TYPE_CHECKING
@@ -22,11 +22,10 @@ from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
 from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
 from ._plugin_story import attach, prepend
 from ._seeded_search import SeededSearch
-from ._shown_run import MAX_SECONDS
+from ._shown_run import MAX_SECONDS, stories_of
 from .artifacts import save_artifacts
 
 if TYPE_CHECKING:
-    from ...cluster import Cluster
     from ...cluster.faults.plan import Plan
 
 MAX_RERUNS, MAX_INTERRUPTED = 400, 3
@@ -204,7 +203,7 @@ class SeededTests:
                 report.sections = sections.get(report.when, [])
             error, endured = best.watcher.error, best.explanation.log.endured
             with RunLog().skipping(Skip.RERUN):
-                story = _stories(best.watcher.clusters, error, may_repeat=_why_not_shrunk(run) is None)
+                story = stories_of(best.watcher.clusters, error, may_repeat=_why_not_shrunk(run) is None)
                 saved = save_artifacts(config, name_from(config.rootpath, item), best.watcher, [*lines, *story])
             if story and error is not None and endured is not None and endured[0] is error:
                 prepend(first, [headline(endured[0]), *story])
@@ -337,13 +336,6 @@ def _why_not_rerun(item: pytest.Item) -> str | None:
     if item.config.getoption("usepdb", False) or item.config.getoption("trace", False):
         return "the debugger is on"
     return None
-
-
-def _stories(clusters: Iterable[Cluster], error: BaseException | None, *, may_repeat: bool) -> list[str]:
-    """Return the stories of the clusters of a failed test, unless its exception is a swarm's and has its own."""
-    if getattr(error, "_distlab_has_story", False):
-        return []
-    return [line for cluster in clusters for line in cluster._harness.report_lines(error, may_repeat=may_repeat)]
 
 
 def _why_not_shrunk(run: Run) -> str | None:

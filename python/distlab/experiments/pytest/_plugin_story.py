@@ -17,7 +17,7 @@ from ...cluster.faults.watching import watching
 from ...errors import NoVerdict
 from ...errors._warn import Place, warn
 from ._plugin_seeds import name_from
-from ._shown_run import can_repeat, repeat, show, watcher_of
+from ._shown_run import can_repeat, repeat, shares_objects, show, steps_first, watcher_of
 from .artifacts import save_artifacts
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ class Explanation:
         if self.is_done or log.skip is Skip.RERUN or log.is_debugged:
             return
         cluster = log.endured[1] if is_endured and log.endured else None
-        needs_test = self.can_rerun and cluster is not None and cluster._harness.shares_objects and not log.is_on_copy
+        needs_test = self.can_rerun and cluster is not None and shares_objects(cluster) and not log.is_on_copy
         if asserted or (cluster is not None and can_repeat(cluster, error) and not needs_test):
             if hasattr(item.ihook, "pytest_timeout_cancel_timer"):
                 item.ihook.pytest_timeout_cancel_timer(item=item)
@@ -96,7 +96,7 @@ class Explanation:
             return
         assert log.told is not None
         raised, failure, story = log.told
-        text = [story.title, *story._lines(steps_first=True)]  # long stacks would push the steps off the screen
+        text = steps_first(story)
         has_steps, self.is_done = vars(raised)["_distlab_has_story"], True
         if asserted:
             text += stack_lines(frames_of(raised))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, cast
 
@@ -17,6 +17,7 @@ from ..swarms.fault_run import violated
 from ..swarms.run import Outcome, Run
 
 if TYPE_CHECKING:
+    from ...checkers.story import Story
     from ...cluster import Cluster
 
 MAX_SECONDS = 30
@@ -73,3 +74,20 @@ def watcher_of(failure: Failure, error: Exception) -> Iterator[Watcher]:
             yield watcher
         finally:
             watcher.created[0]._release()
+
+
+def stories_of(clusters: Iterable[Cluster], error: BaseException | None, *, may_repeat: bool) -> list[str]:
+    """Return the stories of the clusters of a failed test, unless its exception is a swarm's and has its own."""
+    if getattr(error, "_distlab_has_story", False):
+        return []
+    return [line for cluster in clusters for line in cluster._harness.report_lines(error, may_repeat=may_repeat)]
+
+
+def steps_first(story: Story) -> list[str]:
+    """Return the lines of a story for the top of a report, where long stacks would push its steps off the screen."""
+    return [story.title, *story._lines(steps_first=True)]
+
+
+def shares_objects(cluster: Cluster) -> bool:
+    """Return whether a failure of a cluster is better shrunk by running its whole test again."""
+    return cluster._harness.shares_objects
