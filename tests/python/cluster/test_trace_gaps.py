@@ -260,7 +260,7 @@ DIRECT_READERS = {
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
     "extras/hosts/differences.py": "compares two traces only if both are complete",
     "cluster/run_view.py": "serves the player and stories, which record a run themselves and check for dropped rows",
-    "cluster/workloads/run_caveats.py": "looks for a reason to warn",
+    "measure/run_caveats.py": "looks for a reason to warn",
     "cli/demo.py": "passes the trace of its own run to plots",
     "course/assignments/handouts/": "programs of users, which have the public methods of Trace",
     "plot/": "a plot writes Trace._lacks on its axes",
