@@ -9,7 +9,7 @@ use distlab_sim::{
     Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, OpRef, Operation, Outcome, Protocol, Row, RowKind,
     SortedMap, Time, TimeEstimate, Trace, Trial, Usage, Value,
 };
-use numpy::PyArray1;
+use numpy::{Element, PyArray1, PyArrayMethods, PyReadwriteArray1};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
@@ -43,26 +43,36 @@ pub fn trace<'py>(
     let columns = PyDict::new(py);
     // One pass fills all columns, since a long trace is far larger than the processor's caches.
     let count = trace.rows().len().saturating_sub(start);
-    let (mut time, mut kind, mut label) = (vec![0; count], vec![0; count], vec![0; count]);
-    let (mut node, mut peer) = (vec![0; count], vec![0; count]);
-    let (mut id, mut cause) = (vec![0; count], vec![0; count]);
+    let (mut time, mut kind) =
+        (new_column(&columns, "time_ns", count)?, new_column(&columns, "kind", count)?);
+    let (mut node, mut peer) = (new_column(&columns, "node", count)?, new_column(&columns, "peer", count)?);
+    let mut label = new_column(&columns, "label", count)?;
+    let (mut id, mut cause) = (new_column(&columns, "id", count)?, new_column(&columns, "cause", count)?);
+    let (time, kind, label) = (time.as_slice_mut()?, kind.as_slice_mut()?, label.as_slice_mut()?);
+    let (node, peer) = (node.as_slice_mut()?, peer.as_slice_mut()?);
+    let (id, cause) = (id.as_slice_mut()?, cause.as_slice_mut()?);
     for (at, row) in trace.rows().skip(start).enumerate() {
         (time[at], kind[at], label[at]) = (row.time as i64, row.kind as u8, row.label);
         (node[at], peer[at], id[at], cause[at]) = (index(row.node), index(row.peer), row.id, row.cause);
     }
-    columns.set_item("time_ns", PyArray1::from_vec(py, time))?;
-    columns.set_item("kind", PyArray1::from_vec(py, kind))?;
-    columns.set_item("node", PyArray1::from_vec(py, node))?;
-    columns.set_item("peer", PyArray1::from_vec(py, peer))?;
-    columns.set_item("label", PyArray1::from_vec(py, label))?;
-    columns.set_item("id", PyArray1::from_vec(py, id))?;
-    columns.set_item("cause", PyArray1::from_vec(py, cause))?;
     columns.set_item("kinds", RowKind::NAMES.to_vec())?;
     columns.set_item("labels", trace.labels().iter().map(|it| &**it).collect::<Vec<_>>())?;
     columns.set_item("nodes", PyList::new(py, names.all())?)?;
     columns.set_item("dropped", trace.dropped())?;
     columns.set_item("level", to_python(py, None, &trace.level())?)?;
     Ok(columns)
+}
+
+/// Adds a column of zeros, and returns it for writing. numpy gives large arrays huge pages, without which page faults
+/// take half the time of reading a long trace.
+fn new_column<'py, T: Element>(
+    columns: &Bound<'py, PyDict>,
+    name: &str,
+    count: usize,
+) -> PyResult<PyReadwriteArray1<'py, T>> {
+    let column = PyArray1::<T>::zeros(columns.py(), count, false);
+    columns.set_item(name, &column)?;
+    Ok(column.readwrite())
 }
 
 /// Returns the trace's timeline as columns. `faults` has an entry for each change that is a fault.
