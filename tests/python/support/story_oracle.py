@@ -158,7 +158,16 @@ class Oracle:
             source = matched[step.sent_in]
             assert source.node == step.sender
             if (send := self.sends.get(event.id)) is not None:
-                assert self.may_have_caused(source, send)
+                assert any(self.may_have_caused(one, send) for one in self.possible_sources(source, matched))
+
+    def possible_sources(self, event, matched):
+        """Return the events that a step may stand for: if the story omits one of several equal timeouts, any of them."""
+        if event.kind != "timer":
+            return [event]
+        key = event.time_ns, event.node, event.kind, event.label
+        alike = [other for other in self.events if (other.time_ns, other.node, other.kind, other.label) == key]
+        told = set(map(id, matched.values()))
+        return [event] if told.issuperset(map(id, alike)) else alike
 
     def may_have_caused(self, event, row):
         """Return whether a row belongs to an event, or names its input as the cause after a wait for the disk."""
