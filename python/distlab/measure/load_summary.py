@@ -381,35 +381,47 @@ def summarize(outcomes: Outcomes, window: Window, source: Source) -> LoadSummary
     summary._caveats += (*source.caveats(outcomes, window.begin_ns), *latency.caveats)
     if lacks_faults:
         summary._lacks_faults = True
-    if window.loop_until_ns is not None and source.scan is None and not reason and len(latency) >= MIN_SAMPLES:
+    if window.loop_until_ns is not None and not reason and len(latency) >= MIN_SAMPLES:
         start_ns = round(max(start * units.SECOND, window.begin_ns, window.start_up_ns))
         faults = (0.0,) if source.changes is None else source.changes  # an unknown one may have come at any time
-        rate = _loop_throughput(outcomes, start_ns, min(window.stop_ns, window.end_ns or window.stop_ns), faults)
+        end_ns, scan = min(window.stop_ns, window.end_ns or window.stop_ns), source.scan or (lambda: iter([outcomes]))
+        rate = _loop_throughput(outcomes, scan, start_ns, end_ns, faults)
         _correct_steady_throughput(summary, rate)
     if is_ambiguous and not summary._steady_remark:
         summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     return summary
 
 
-def _loop_throughput(outcomes: Mapping[str, Any], begin_ns: int, end_ns: int, changes: Sequence[float]) -> float:
+def _loop_throughput(sample: Outcomes, scan: Scan, begin_ns: int, end_ns: int, changes: Sequence[float]) -> float:
     """Return the successes per second within a time window; nan if it is too short. ``changes`` are times of faults.
 
     A request counts with the share of its latency that lies in the window, since clients often move in lockstep.
     """
-    called, replied = outcomes["called_ns"], outcomes["replied_ns"]
-    if not (is_ok := (outcomes["outcome"] == 0) & (replied >= 0)).any():
+    if not len(usual := _successes(sample)[1]):
         return math.nan
-    # The first requests meet empty queues, or are left from the warm-up. A fault stays in the window.
+    recent_ns, warm_ns, last_ns = end_ns - OVERDUE_MEDIANS * np.median(usual), begin_ns, end_ns
+    for block in scan():
+        called, replied = block["called_ns"], block["replied_ns"]
+        # The first requests meet empty queues, or are left from the warm-up.
+        warm_ns = int(replied[called <= begin_ns].max(initial=warm_ns))
+        # The shares of requests in flight are not known yet. Overdue ones are an outage, which stays in the window.
+        last_ns = int(called[(replied < 0) & (called > recent_ns)].min(initial=last_ns))
     faults_ns = [max(round(time * units.SECOND), begin_ns) for time in changes if math.isfinite(time)]
-    first_ns = min([int(replied[called <= begin_ns].max(initial=begin_ns)), (begin_ns + end_ns) // 2, *faults_ns])
-    # The shares of requests in flight are not known yet. Overdue ones are an outage, which stays too.
-    is_recent = called > end_ns - OVERDUE_MEDIANS * np.median((replied - called)[is_ok])
-    last_ns = int(called[(replied < 0) & is_recent].min(initial=end_ns))
+    first_ns = min([warm_ns, (begin_ns + end_ns) // 2, *faults_ns])  # a fault stays too
     if last_ns <= first_ns:
         return math.nan
-    sent, latency = called[is_ok], np.maximum((replied - called)[is_ok], 1)
-    shares = ((last_ns - sent) / latency).clip(0, 1) - ((first_ns - sent) / latency).clip(0, 1)
-    return float(shares.sum()) / units.seconds(last_ns - first_ns)
+    total = 0.0
+    for sent, latency in map(_successes, scan()):
+        latency = np.maximum(latency, 1)
+        total += float((((last_ns - sent) / latency).clip(0, 1) - ((first_ns - sent) / latency).clip(0, 1)).sum())
+    return total / units.seconds(last_ns - first_ns)
+
+
+def _successes(outcomes: Outcomes) -> tuple[Any, Any]:
+    """Return the times and the latencies of the successful requests, in nanoseconds."""
+    is_ok = (outcomes["outcome"] == 0) & (outcomes["replied_ns"] >= 0)
+    sent = outcomes["called_ns"][is_ok]
+    return sent, outcomes["replied_ns"][is_ok] - sent
 
 
 def _correct_steady_throughput(summary: LoadSummary, rate: float) -> None:

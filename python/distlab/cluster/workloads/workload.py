@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
 from functools import partial
+from itertools import chain
 from numbers import Integral
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
@@ -922,11 +923,14 @@ class Load(PickledByKey):
             return object.__getattribute__(self, name)  # raises the original error, which may come from a property
 
     def __iter__(self) -> Iterator[Request]:
-        columns = self._compact_columns()
-        for rows in batches(len(columns["status"]), "listing the requests"):
+        columns = self._compact_columns()  # it may refuse, which must precede the allocation of a list of this length
+
+        def requests(rows: slice) -> Iterator[Request]:
             cells = {name: columns[name][rows].tolist() for name in Request._fields}
             cells["status"] = decoded(columns["status"][rows], STATUS)
-            yield from map(Request._make, zip(*cells.values(), strict=True))
+            return map(Request._make, zip(*cells.values(), strict=True))
+
+        return chain.from_iterable(map(requests, batches(len(columns["status"]), "listing the requests")))
 
     def to_pandas(self) -> Any:
         """Return ``pandas.DataFrame(load)``, but convert whole columns instead of each request."""
