@@ -117,14 +117,15 @@ def last_handover(root):
     return max(times)
 
 
-def last_shared_sync(root, legs):
-    """Return the end of the last sync during which a part had two calls of a request, or 0. A path may take either."""
+def last_shared_batch(root, legs):
+    """Return the last time at which a disk or a chain served two calls of a request, or 0. A path may take either."""
 
     def calls_during(leg):
         calls = (span for span in descendants(root) if span.op and leg.lane.startswith(span.part))
         return sum(call.start < leg.end and leg.start < call.end for call in calls)
 
-    return max((leg.end for leg in legs if leg.kind == "disk" and calls_during(leg) > 1), default=0)
+    batched = (leg for leg in legs if leg.kind == "disk" or leg.lane.startswith("db.n"))
+    return max((leg.end for leg in batched if calls_during(leg) > 1), default=0)
 
 
 def descendants(span):
@@ -145,7 +146,7 @@ def disagreements(site):
         assert sum(segment.end - segment.start for segment in segments) == root.end - root.start
         if root.op["replied_ns"] is None:  # its path leads to the latest step of any of its tries
             continue
-        handover = max(last_handover(root), last_shared_sync(root, legs))
+        handover = max(last_handover(root), last_shared_batch(root, legs))
         segments = [segment for segment in segments if segment.start >= handover]
         for index, leg in enumerate(legs):
             is_timer = leg.kind in TIMERS or (leg.after is not None and leg.after.reason in TIMERS)

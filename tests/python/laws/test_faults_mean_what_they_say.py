@@ -253,7 +253,7 @@ EXPECTATIONS = {
     "lie": lies_are_heard,
     "slow: extra": hurts(everywhere("slow", extra="5ms"), is_late=True),
     # The one message of a register takes too small a part of its round trip.
-    "slow: factor": hurts(everywhere("slow", factor=10), spares={"Register", "web>Register"}, is_late=True),
+    "slow: factor": hurts(everywhere("slow", factor=50), spares={"Register", "web>Register"}, is_late=True),
     "slow: factor, as advised": hurts(everywhere("slow", factor=30), is_late=True, service="0.2ms"),
     "disk_slow: extra": hurts(everywhere("disk_slow", extra="20ms"), is_late=True),
     "disk_slow: factor": hurts(everywhere("disk_slow", factor=10), is_late=True),

@@ -28,7 +28,8 @@ IN_CHILD = """
 """
 
 CHECKS = """
-    rows = [(f"p{it % 4}", kind, f"k{it % 7}", it) for it in range(1, 5000) for kind in ("write", "read")]
+    rows = [(f"p{it % 4}", kind, f"k{it % 7}", *values) for it in range(1, 5000)
+            for kind, values in (("write", (it,)), ("read", (None, it)))]
     appends = [(f"p{it % 4}", "txn", None, [("append", f"k{it}", 1), ("r", f"k{it}", [1])]) for it in range(20_000)]
 
     def use():

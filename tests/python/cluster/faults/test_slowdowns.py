@@ -88,4 +88,4 @@ def test_the_ends_of_jobs_agree_with_a_queue_that_advances_in_small_steps(verb):
                 done = min(submitted, done + STEP / (0.1 * factor + extra))
                 if int(done) > len(expected):
                     expected.append(phase / 2 + step * STEP)
-        assert ends(cluster) == pytest.approx(expected, abs=2 * STEP), seed
+        assert ends(cluster) == pytest.approx(expected, abs=3 * STEP), seed

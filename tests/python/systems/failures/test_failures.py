@@ -38,7 +38,7 @@ BROKEN_BEYOND = {
     "Crdt": "DurableUpdates",
     "Cristian": "ErrorBound",
     "Dsm": "the memory is complete",
-    "Dynamo": "NamesOnce",
+    "Dynamo": "AnsweredKept",
     "Generals": "LoyalObeyed",
     "Gfs": "LoggedBeforeAnswered",
     "Heartbeats": "accuracy",
