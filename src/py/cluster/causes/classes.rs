@@ -121,9 +121,9 @@ impl PyCauses {
     }
 
     fn calls_for(&self, owner: OwnerName) -> Vec<(&str, u64)> {
-        let (shared, owners) = (&self.shared, &self.shared.causes.owners);
-        let calls = shared.owner_id(&owner).into_iter().flat_map(|owner| owners[owner].calls.iter());
-        calls.map(|call| shared.name_of(*call)).collect()
+        let shared = &self.shared;
+        let calls = shared.owner_id(&owner).into_iter().flat_map(|owner| shared.causes.calls_for(owner));
+        calls.map(|call| shared.name_of(call)).collect()
     }
 
     fn of_event(&self, id: u64) -> Option<PyScope> {

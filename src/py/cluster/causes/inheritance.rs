@@ -8,20 +8,17 @@ use pyo3::prelude::*;
 use super::kinds::{self, DISK_WORK, DOWN, FREEZE, HOLDER, UNATTRIBUTED, UNNAMED};
 use super::lists::{List, Table, Text};
 use super::reader::Nodes;
+use super::sets::{Member, Members, OwnerSet, Share};
 use super::{
-    Arrival, Causes, Member, Message, NO_OWNERS, NO_PART, Owner, OwnerId, OwnerSet, Remainder, Scope,
-    ScopeId, SetId, Step, UNKNOWN_OWNERS,
+    Arrival, Causes, Message, NO_OWNERS, NO_PART, Owner, OwnerId, Scope, ScopeId, SetId, Step, UNKNOWN_OWNERS,
 };
 
 /// Smaller names of work are the numbers of operations.
 const FIRST_NAME: u64 = 1 << 63;
 
-/// The visits of a set that are recorded for each of its members. Later ones are recorded once for the set, since
-/// each of the responses to a batch is a step that serves the whole batch.
+/// The visits of a short list that are recorded for each of its members. Later ones, and all of a long list, are
+/// recorded once for the list, since each of the responses to a batch is a step that serves the whole batch.
 const MAX_OWN_VISITS: u32 = 16;
-
-/// The most members of a set whose unanswered ones are copied for a timer. That of a larger set is a [`Remainder`].
-const MAX_COPIED_MEMBERS: usize = 64;
 
 /// The number of steps between checks for Ctrl-C.
 const POLL_STEPS: u32 = 64;
@@ -72,13 +69,6 @@ struct OwnRows {
     replies: Vec<(u64, u64)>,
 }
 
-/// The members of a new [`OwnerSet`], in any order.
-#[derive(Default)]
-struct Members {
-    list: List<Member>,
-    is_partial: bool,
-}
-
 /// Builds [`Causes`] from steps in ascending order.
 pub struct Inheritance<'a> {
     py: Python<'a>,
@@ -105,7 +95,7 @@ impl<'a> Inheritance<'a> {
             causes.texts.add(name)?;
         }
         causes.sets.push(OwnerSet::default())?;
-        causes.sets.push(OwnerSet { is_partial: true, ..OwnerSet::default() })?;
+        causes.sets.push(OwnerSet::unknown())?;
         Ok(Self {
             py,
             source,
@@ -309,20 +299,13 @@ impl<'a> Inheritance<'a> {
         let without_cause = if has_cause { UNKNOWN_OWNERS } else { NO_OWNERS };
         let mut owners = cause.map_or(without_cause, |cause| self.causes.scopes[cause].owners);
         if record.trigger == Trigger::Timer {
-            owners = self.unanswered(owners)?;
+            owners = self.causes.unanswered(owners)?;
         }
         let begun = match (record.trigger, record.input, called) {
             (Trigger::Call, Some(number), _) => Some(self.owner_id(NO_PART, number)?),
             (_, _, Some(number)) => {
                 let call = self.owner_id(self.source.nodes.part_of(record.node), number)?;
-                let causes = &mut self.causes;
-                causes.owners[call].callers = owners;
-                for index in causes.sets[owners].members.clone() {
-                    let caller = causes.members[index].owner;
-                    if causes.remains_in(owners, caller) {
-                        causes.owners[caller].calls.push(call)?;
-                    }
-                }
+                self.causes.set_callers(call, owners)?;
                 Some(call)
             }
             _ => None,
@@ -330,9 +313,9 @@ impl<'a> Inheritance<'a> {
         if let Some(owner) = begun {
             self.causes.owners[owner].begin.get_or_insert(scope);
             let mut members = Members::default();
-            self.add_members(&mut members, owners, scope)?;
+            self.causes.add_members(&mut members, owners, scope)?;
             members.list.push(Member { owner, since: scope })?;
-            owners = self.new_set(members)?;
+            owners = self.causes.new_set(members)?;
         }
         let owners = if record.marks.is_some() { owners } else { NO_OWNERS };
         self.causes.scopes.push(Scope { step, owners, cause, reason: None })
@@ -358,80 +341,40 @@ impl<'a> Inheritance<'a> {
         }
     }
 
-    /// Returns a set of some members. Of those for the same operation, the last one counts.
-    fn new_set(&mut self, members: Members) -> PyResult<SetId> {
-        let Members { list, is_partial } = members;
-        if list.is_empty() {
-            return Ok(if is_partial { UNKNOWN_OWNERS } else { NO_OWNERS });
+    /// Makes a scope the latest of its operations, in its lane and anywhere.
+    fn record_visit(&mut self, scope: ScopeId) -> PyResult<()> {
+        let Scope { owners, reason, .. } = self.causes.scopes[scope];
+        if matches!(owners, NO_OWNERS | UNKNOWN_OWNERS) || reason == Some(HOLDER) {
+            return Ok(());
         }
-        let (mut members, causes) = (list.into_vec(), &mut self.causes);
-        members.sort_by_key(|member| member.owner);
-        let first = causes.members.end();
-        for same in members.chunk_by(|one, other| one.owner == other.owner) {
-            causes.members.push(same[same.len() - 1])?;
-        }
-        causes.sets.push(OwnerSet { members: first..causes.members.end(), is_partial, ..OwnerSet::default() })
-    }
-
-    /// Adds the operations of a set to a list, as waiting since a scope.
-    fn add_members(&self, members: &mut Members, set: SetId, since: ScopeId) -> PyResult<()> {
-        members.is_partial |= self.causes.sets[set].is_partial;
-        for member in self.causes.members_of(set) {
-            members.list.push(Member { owner: member.owner, since })?;
+        // This also visits the answered operations that a share leaves out. Their paths have ended before.
+        let mut position = 0;
+        while let Some(list) = self.causes.list_at(owners, position) {
+            self.record_list_visit(scope, list)?;
+            position += 1;
         }
         Ok(())
     }
 
-    /// Returns the operations of a set that have no response yet.
-    fn unanswered(&mut self, set: SetId) -> PyResult<SetId> {
-        let (causes, mut open) = (&self.causes, List::default());
-        let (count, is_partial) = (causes.sets[set].members.len(), causes.sets[set].is_partial);
-        if count > MAX_COPIED_MEMBERS {
-            return self.remainder(causes.whole(set));
-        }
-        for member in causes.members_of(set).filter(|member| causes.owners[member.owner].end.is_none()) {
-            open.push(member)?;
-        }
-        if open.len() == count { Ok(set) } else { self.new_set(Members { list: open, is_partial }) }
-    }
-
-    /// Like [`Self::unanswered`], without a copy of the members.
-    fn remainder(&mut self, whole: SetId) -> PyResult<SetId> {
-        let causes = &mut self.causes;
-        let set = &mut causes.sets[whole];
-        let unknown = causes.members.slice(&(set.members.start + set.answered..set.members.end));
-        let answered = unknown.iter().take_while(|member| causes.owners[member.owner].end.is_some()).count();
-        set.answered += answered as u32;
-        let (members, is_partial) = (set.members.clone(), set.is_partial);
-        if answered == unknown.len() {
-            return self.new_set(Members { is_partial, ..Members::default() });
-        }
-        let remainder = Some(Remainder { whole, from: causes.scopes.end() });
-        causes.sets.push(OwnerSet { members, is_partial, remainder, ..OwnerSet::default() })
-    }
-
-    /// Makes a scope the latest of its operations, in its lane and anywhere.
-    fn record_visit(&mut self, scope: ScopeId) -> PyResult<()> {
-        let causes = &mut self.causes;
-        let Scope { owners, reason, step, .. } = causes.scopes[scope];
-        if matches!(owners, NO_OWNERS | UNKNOWN_OWNERS) || reason == Some(HOLDER) {
-            return Ok(());
-        }
-        // A remainder also visits the answered operations of its set. Their paths have ended before.
-        let owners = causes.whole(owners);
-        let (set, lane) = (&mut causes.sets[owners], causes.steps[step].lane);
+    fn record_list_visit(&mut self, scope: ScopeId, list: SetId) -> PyResult<()> {
+        let (lane, causes) = (self.causes.step_of(scope).lane, &mut self.causes);
+        let set = &mut causes.sets[list];
+        let own_visits = if set.is_long() { 1 } else { MAX_OWN_VISITS };
         set.visits += 1;
-        if set.visits > MAX_OWN_VISITS {
+        if set.visits >= own_visits {
             set.latest = Some(scope);
-            return self.shared_visits.insert((owners, lane), scope);
+            self.shared_visits.insert((list, lane), scope)?;
+        }
+        if set.visits > own_visits {
+            return Ok(());
         }
         for member in causes.members.slice(&set.members) {
             let owner = &mut causes.owners[member.owner];
             owner.latest = Some(scope);
             causes.visit_count += 1;
             self.visits.insert((member.owner, lane), scope)?;
-            if set.visits == MAX_OWN_VISITS {
-                owner.shared_sets.push(owners)?;
+            if set.visits == own_visits {
+                owner.shared_sets.push(list)?;
             }
         }
         Ok(())
@@ -447,8 +390,12 @@ impl<'a> Inheritance<'a> {
     fn add_as_left(&self, members: &mut Members, owner: OwnerId, lane: NodeId) -> PyResult<()> {
         let causes = &self.causes;
         members.is_partial |= causes.may_have_earlier_steps(owner);
-        let callers = causes.members_of(causes.owners[owner].callers).map(|member| member.owner);
-        for owner in std::iter::once(owner).chain(callers) {
+        let callers = causes.owners[owner].callers;
+        for share in causes.long_lists(callers) {
+            let since = self.shared_visits.get((share.set, lane)).or(causes.sets[share.set].latest);
+            members.shares.push(Share { since, ..share })?;
+        }
+        for owner in std::iter::once(owner).chain(causes.short_list(callers).map(|member| member.owner)) {
             let left =
                 self.visit(owner, lane).or_else(|| causes.latest(owner)).or(causes.owners[owner].begin);
             if let Some(since) = left {
@@ -458,12 +405,17 @@ impl<'a> Inheritance<'a> {
         Ok(())
     }
 
-    /// Returns the scope in which an operation was parked, unless a later message has brought it to a lane.
-    fn followed(&self, owner: OwnerId, parked: ScopeId, lane: NodeId) -> ScopeId {
-        let (causes, visit) = (&self.causes, self.visit(owner, lane).unwrap_or(parked));
+    /// Returns the scope in which operations were parked, unless a later message has brought them to their `visit`.
+    fn followed(
+        &self,
+        parked: ScopeId,
+        visit: Option<ScopeId>,
+        is_served: impl Fn(ScopeId) -> bool,
+    ) -> ScopeId {
+        let (causes, visit) = (&self.causes, visit.unwrap_or(parked));
         let input = causes.outermost(visit);
-        let has_arrived = matches!(causes.step_of(visit).trigger, Trigger::Message | Trigger::Release)
-            && causes.serves(input, owner);
+        let has_arrived =
+            matches!(causes.step_of(visit).trigger, Trigger::Message | Trigger::Release) && is_served(input);
         let is_later = |sent: ScopeId| causes.scopes[sent].step >= causes.scopes[parked].step;
         if has_arrived && causes.scopes[input].cause.is_some_and(is_later) { visit } else { parked }
     }
@@ -548,7 +500,7 @@ impl<'a> Inheritance<'a> {
     }
 
     fn enclosed(&mut self, outer: ScopeId, reason: Text, members: Members) -> PyResult<ScopeId> {
-        let (step, owners) = (self.causes.scopes[outer].step, self.new_set(members)?);
+        let (step, owners) = (self.causes.scopes[outer].step, self.causes.new_set(members)?);
         self.causes.scopes.push(Scope { step, owners, cause: Some(outer), reason: Some(reason) })
     }
 
@@ -556,7 +508,7 @@ impl<'a> Inheritance<'a> {
     fn serving(&mut self, outer: ScopeId, names: &[u64], reason: Text) -> PyResult<ScopeId> {
         let (&Step { node, lane, .. }, mut members) = (self.causes.step_of(outer), Members::default());
         if reason == DISK_WORK && names.is_empty() {
-            self.add_members(&mut members, self.causes.scopes[outer].owners, outer)?;
+            self.causes.add_members(&mut members, self.causes.scopes[outer].owners, outer)?;
         }
         for &name in names {
             if let Some(parked) = self.parked_as(node, name) {
@@ -583,15 +535,22 @@ impl<'a> Inheritance<'a> {
         let Scope { owners, step: parked_in, .. } = causes.scopes[parked];
         let mention = self.mentions.get((step.node, name));
         if let Some(mention) = mention.filter(|mention| causes.scopes[*mention].step >= parked_in) {
-            return self.add_members(members, owners, mention);
+            return self.causes.add_members(members, owners, mention);
         }
         if causes.scopes[outer].reason == Some(HOLDER) {
             // They have waited where their holders are, whatever else they have done here.
-            return self.add_members(members, owners, parked);
+            return self.causes.add_members(members, owners, parked);
         }
         members.is_partial |= causes.sets[owners].is_partial;
-        for Member { owner, .. } in causes.members_of(owners) {
-            members.list.push(Member { owner, since: self.followed(owner, parked, step.lane) })?;
+        for Member { owner, .. } in causes.short_list(owners) {
+            let since =
+                self.followed(parked, self.visit(owner, step.lane), |input| causes.serves(input, owner));
+            members.list.push(Member { owner, since })?;
+        }
+        for share in causes.long_lists(owners) {
+            let visit = self.shared_visits.get((share.set, step.lane));
+            let since = self.followed(parked, visit, |input| causes.served_share(input, share.set).is_some());
+            members.shares.push(Share { since: Some(since), ..share })?;
         }
         Ok(())
     }
@@ -618,10 +577,21 @@ impl<'a> Inheritance<'a> {
             members.list.push(Member { owner, since: end })?;
         } else {
             causes.owners[owner].end.get_or_insert(end);
-            for Member { owner: caller, .. } in causes.members_of(causes.owners[owner].callers) {
-                if causes.serves(end, caller) {
-                    members.list.push(Member { owner: caller, since: end })?;
+            let callers = causes.owners[owner].callers;
+            let mut others: Vec<Member> = causes.short_list(callers).collect();
+            for share in causes.long_lists(callers) {
+                if let Some(served) = causes.served_share(end, share.set) {
+                    members.shares.push(Share {
+                        since: Some(end),
+                        from: share.from.max(served.from),
+                        ..share
+                    })?;
+                } else {
+                    others.extend(causes.shared_members(share));
                 }
+            }
+            for caller in others.into_iter().filter(|caller| causes.serves(end, caller.owner)) {
+                members.list.push(Member { since: end, ..caller })?;
             }
         }
         self.enclosed(end, UNNAMED, members)

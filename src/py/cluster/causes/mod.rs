@@ -9,6 +9,7 @@ mod classes;
 mod inheritance;
 mod lists;
 mod reader;
+mod sets;
 mod walks;
 
 use std::ops::Range;
@@ -17,6 +18,7 @@ pub use classes::{PyCauses, PyScope};
 use distlab_sim::{NodeId, Time, Trigger};
 use lists::{List, Table, Text, Texts};
 pub use reader::{CauseReader, NodeFields, trigger_name};
+use sets::{Member, OwnerSet, Share};
 
 /// Indices into the lists of [`Causes`]. A later scope has a larger one.
 type ScopeId = u32;
@@ -134,42 +136,10 @@ struct Owner {
     latest: Option<ScopeId>,
     /// The operations that a call between parts serves.
     callers: SetId,
-    /// The calls between parts that serve it.
-    calls: List<OwnerId>,
+    /// The sets that list it, and that a call between parts has served.
+    calling_lists: List<SetId>,
     /// The sets with this operation that record their later visits themselves, for all their members at once.
     shared_sets: List<SetId>,
-}
-
-/// An operation in a set, with the scope in which it was left to wait.
-#[derive(Clone, Copy)]
-struct Member {
-    owner: OwnerId,
-    since: ScopeId,
-}
-
-/// Operations in ascending order. All scopes that inherit them have the same set.
-#[derive(Default)]
-struct OwnerSet {
-    members: Range<u32>,
-    /// Whether earlier steps could add operations to it.
-    is_partial: bool,
-    /// Set if it has only those of the `members` that had no response at some time.
-    remainder: Option<Remainder>,
-    /// The number of scopes that have served it.
-    visits: u32,
-    /// The latest of those, once it is shared.
-    latest: Option<ScopeId>,
-    /// The number of its first members that are known to have a response.
-    answered: u32,
-}
-
-/// The part of a large set that a timer serves. Copies would be quadratic for a batch that arms a timer for each member.
-#[derive(Clone, Copy)]
-struct Remainder {
-    /// The set with all members, which records the visits.
-    whole: SetId,
-    /// The operations with a response before this scope are left out.
-    from: ScopeId,
 }
 
 /// A message that was sent to `peer`, or dropped. `label` is its kind, or the reason of the drop.
@@ -204,6 +174,7 @@ struct Causes {
     owner_ids: Table<(Text, u64), OwnerId>,
     sets: List<OwnerSet>,
     members: List<Member>,
+    shares: List<Share>,
     rows: Effects,
     events: Effects,
     /// The message that a duplicate, or the response of an operating system, stands for.
@@ -235,28 +206,6 @@ impl Causes {
     /// Returns the scope of the input of a scope's step.
     fn outermost(&self, scope: ScopeId) -> ScopeId {
         self.step_of(scope).scopes.start
-    }
-
-    fn members_of(&self, set: SetId) -> impl Iterator<Item = Member> {
-        let listed = self.members.slice(&self.sets[set].members).iter().copied();
-        listed.filter(move |member| self.remains_in(set, member.owner))
-    }
-
-    /// Returns `false` if a set leaves out one of its listed operations.
-    fn remains_in(&self, set: SetId, owner: OwnerId) -> bool {
-        let remainder = self.sets[set].remainder;
-        remainder.is_none_or(|remainder| self.owners[owner].end.is_none_or(|end| end >= remainder.from))
-    }
-
-    /// Returns the set of which a set is a remainder, or else that set itself.
-    fn whole(&self, set: SetId) -> SetId {
-        self.sets[set].remainder.map_or(set, |remainder| remainder.whole)
-    }
-
-    fn member(&self, set: SetId, owner: OwnerId) -> Option<Member> {
-        let listed = self.members.slice(&self.sets[set].members);
-        let index = listed.binary_search_by_key(&owner, |member| member.owner).ok()?;
-        self.remains_in(set, owner).then(|| listed[index])
     }
 
     fn serves(&self, scope: ScopeId, owner: OwnerId) -> bool {

@@ -111,6 +111,50 @@ def test_the_timer_of_a_batch_serves_the_operations_without_a_response(size):
     assert dl.Op(log, size - 2).path().by_kind()["timer"] == pytest.approx(0.001 * (size - 1))
 
 
+class Forwarder(Batcher):
+    """Calls a store for each operation of a batch. Each call serves the whole batch."""
+
+    def on_timer(self, cx, timer):
+        cx.serving(self.batch, "batch")
+        for op in self.batch:
+            cx.call("db", ("write", "k", 1), tag=op)
+
+    def on_result(self, cx, tag, outcome, value):
+        cx.reply(tag)
+
+
+STORES = {"raft": lambda: dl.Raft(3), "chain": lambda: dl.Chain(3), "dynamo": lambda: dl.Dynamo(3)}
+
+
+def forwarded(store, size):
+    site = dl.System({"front": dl.Cluster.of([Forwarder()]), "db": STORES[store]()}, **OPTIONS)
+    site.run_for("1s")
+    load = site.workload(["front.n0"], rate=size + 10, arrivals="fixed", limit=size)
+    site.run_for("3s")
+    return site, load
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_a_batch_with_a_call_for_each_operation_costs_as_much_as_the_batch(store):
+    sites = (forwarded(store, size)[0] for size in (100, 800))
+    small, large = (causes_during(site, 0, site._view.now_ns, "paths").work for site in sites)
+    assert large < 9 * small
+
+
+@pytest.mark.parametrize("store", STORES)
+@pytest.mark.parametrize("size", [40, 200], ids=["copied", "shared"])
+def test_each_call_of_a_batch_serves_all_its_operations(store, size):
+    site, _ = forwarded(store, size)
+    causes = causes_during(site, 0, site._view.now_ns, "paths")
+    for number in (0, size // 2, size - 1):
+        assert sorted(causes.calls_for(("", number))) == [("db", call) for call in range(size)]
+        assert causes.last_of(("", number)).owners == {("", other) for other in range(size)}
+        op = dl.Op(site, number)
+        kinds = op.path().by_kind()
+        assert "unattributed" not in kinds and kinds["network"] > 0 and kinds["disk"] > 0
+        assert sum(kinds.values()) == pytest.approx(op.latency)
+
+
 def test_an_operation_of_a_large_batch_without_a_response_was_last_served_by_the_last_release():
     class Forgetful(Batcher):
         def on_timer(self, cx, timer):
