@@ -66,6 +66,12 @@ class TraceColumns(TypedDict):
     level: Literal["off", "summary", "full"]
 
 @type_check_only
+class WindowColumns(TraceColumns):
+    """Some rows of a trace."""
+
+    sent: list[int]  # the number of messages with each label, in the whole trace
+
+@type_check_only
 class TimelineColumns(TypedDict):
     """The starts, roles and faults of a run; ``faults`` has an entry for each change that is a fault."""
 
@@ -800,6 +806,9 @@ class World:
 
     def trace(self, start: int = 0) -> TraceColumns:
         """Return the trace, from the ``start``-th row that is still kept. A negative one counts from the end."""
+
+    def trace_window(self, begin: float, end: float) -> WindowColumns:
+        """Return the rows that a space-time diagram needs for a window in seconds. They are not consecutive."""
 
     def payloads(self) -> Payloads | None:
         """Return the contents of the traced messages; None for hosts and real processes, which record none."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 import sys
 from abc import abstractmethod
 from bisect import insort
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -239,6 +240,10 @@ class ReaderInterface(_PackageMembers):
         Of the log after its snapshot, it may omit all but the slice ``entries``, and the leading entries that
         ``known`` already has.
         """
+
+    @abstractmethod
+    def _trace_window(self, begin: float, end: float) -> tuple[Trace, Counter[str] | None]:
+        """Return the rows for a space-time diagram of a window. If those are not all, count the messages by label."""
 
     def _require_playable(self) -> None:
         """Raise an error if the player cannot run this cluster."""

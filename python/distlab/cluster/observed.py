@@ -356,7 +356,16 @@ class Observed(ClusterInterface):
     @property
     def trace(self) -> Trace:
         """The trace: the events recorded so far."""
-        trace = Trace._of(self._world.trace())
+        return self._trace_of(self._world.trace())
+
+    def _trace_window(self, begin: float, end: float) -> tuple[Trace, Counter[str] | None]:
+        if self._whole is not self:  # a part selects its rows from those of the system
+            return self.trace, None
+        columns = self._world.trace_window(begin, end)
+        return self._trace_of(columns), +Counter(dict(zip(columns["labels"], columns["sent"], strict=True)))
+
+    def _trace_of(self, columns: Mapping[str, Any]) -> Trace:
+        trace = Trace._of(columns)
         trace._timeline = self._timeline()
         trace._payloads = self._world.payloads()
         if trace.level == "summary":

@@ -1,7 +1,9 @@
 """A view converts only the part of a log, a state or a trace that it shows, and shows the same as if it read all."""
 
 import copy
+import warnings
 from collections import Counter
+from functools import partial
 
 import matplotlib.pyplot as plt
 import pytest
@@ -166,6 +168,33 @@ def test_a_window_decodes_few_rows(monkeypatch, view):
     monkeypatch.setattr(_encode, "MARGIN", 20)
     view(raft, window=(1.8, 1.81))
     assert 0 < decoded["rows"] < len(raft.trace) / 10
+
+
+def test_a_plotted_window_converts_few_rows_of_a_cluster(monkeypatch):
+    raft = traced()
+    rows = len(raft.trace)
+    monkeypatch.delattr(Observed, "trace")
+    dl.plot.spacetime(raft, window=(1.8, 1.81))
+    assert 0 < len(raft._trace_window(1.8, 1.81)[0]) < rows / 10
+
+
+def pixels(source, **options):
+    with warnings.catch_warnings(action="ignore"):  # an empty window has a notice too
+        figure = dl.plot.spacetime(source, **options).figure
+    figure.canvas.draw()
+    return bytes(figure.canvas.buffer_rgba())
+
+
+@pytest.mark.parametrize("make", [partial(dl.Raft, 3, seed=1), partial(dl.Dynamo, 3, seed=1), joined])
+@pytest.mark.parametrize("window", [(0, 0.3), (1.05, 1.1), (1.39, 1.42), (1.7, 1.75), (1.99, 2.5), (9, 10)], ids=str)
+def test_a_window_of_a_cluster_equals_that_of_its_whole_trace(make, window):
+    cluster = make().set_trace("full")
+    *_, slow, paused, crashed = cluster.nodes
+    cluster.workload(2, rate=60)
+    cluster.at(0.6).degrade_link(crashed, slow, delay="0.8s", duplicate=0.2, loss=0.2, duration=1)
+    cluster.at(1).crash(crashed, duration=0.4).at(1.6).pause(paused, duration=0.3)
+    cluster.run(until=2)
+    assert pixels(cluster, window=window) == pixels(cluster.trace, window=window)
 
 
 @needs_node

@@ -16,6 +16,7 @@ from ... import units
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ..._support._tables import counted
 from ...checkers import records
+from ...cluster import Cluster
 from ...cluster.timeline import timed_faults, timeline_of
 from ...cluster.words import Label
 from ...errors import DistlabError, ParameterError, ParameterTypeError
@@ -202,13 +203,15 @@ def spacetime(
     expect(INTEGER, limit=limit)
     expect(FLAG, contents=contents)
     given.check_common(ax, seed)
-    trace, nodes = at_hosts(recorded := trace_of(trace), nodes)
+    axis = units.choice(axis, "axis", ("time", "order"))
+    needs_order = axis == "order" or any(it is not None for it in (cut, cone, chain))
+    recorded, sent = _recorded(trace, None if needs_order else window)
+    trace, nodes = at_hosts(recorded, nodes)
     rows, order = Trace.of(trace), None
     words = TraceWords(recorded, rows if trace is recorded else Trace.of(recorded))
     if (limit := int(limit)) < 0:
         raise ParameterError("limit", limit, "a number of messages, 0 or more")
-    axis = units.choice(axis, "axis", ("time", "order"))
-    if axis == "order" or any(it is not None for it in (cut, cone, chain)):
+    if needs_order:
         order = order_of(trace)
     if axis == "order" and order is not None:
         rows = replace(rows, time=lamport_timestamps(rows, order))
@@ -225,7 +228,7 @@ def spacetime(
     is_own_figure, ax = ax is None, style.axes(ax, _figure_size(len(lanes), has_contents=bool(said)))
     ax.set(xlim=(begin, end), ylim=(max(len(lanes), 1) - 0.5, -1.0 if noted else -0.5))
     _draw_lanes(ax, trace, rows, lanes, begin, end)
-    colours = _colours(rows, messages.label)
+    colours = _colours(sent or rows.label.counts(rows.kind.among("send", "duplicate")), messages.label)
     lines = lines_of(messages, lanes, (end - begin) / 20)
     faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
     draw_messages(ax, messages, lines, faint, colours, _legend_names(words))
@@ -243,6 +246,13 @@ def spacetime(
     _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
     _write_labels(ax, _arrow_labels(ax, messages, lines, said, faint, colours), lines, [*noted.values()], faults)
     return ax
+
+
+def _recorded(source: Any, window: Any) -> tuple[Any, Counter[str] | None]:
+    """Return the trace of a source. Of a cluster, a window reads only some rows, and counts the messages of all."""
+    if window is None or not isinstance(source, Cluster):
+        return trace_of(source), None
+    return source._trace_window(*given.window(window))
 
 
 def active_nodes(
@@ -286,10 +296,9 @@ def _dropped_text(trace: Any, rows: Trace, begin: float) -> str | None:
     return f"the trace has dropped {count:,} earlier rows" if count and not (rows.time < begin).any() else None
 
 
-def _colours(rows: Trace, shown: NDArray[np.str_]) -> dict[str | None, str]:
+def _colours(sent: Counter[str], shown: NDArray[np.str_]) -> dict[str | None, str]:
     """Return the colours of the whole trace, so that its windows agree, unless a label in ``shown`` would have none."""
-    sent, visible = rows.label.counts(rows.kind.among("send", "duplicate")), set(shown.tolist())
-    colours = colours_of(sent)
+    colours, visible = colours_of(sent), set(shown.tolist())
     return colours if visible <= colours.keys() else colours_of(Counter({kind: sent[kind] for kind in visible}))
 
 

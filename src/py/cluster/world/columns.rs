@@ -17,6 +17,7 @@ use rustc_hash::FxHashSet;
 
 use super::engine::Inner;
 use super::loads::Operations;
+use super::window::{self, Selection, Window};
 use crate::actor::{Actor, Call};
 use crate::node::split_call;
 use crate::shown;
@@ -39,10 +40,27 @@ pub fn trace<'py>(
     start: isize,
 ) -> PyResult<Bound<'py, PyDict>> {
     let start = usize::try_from(start).unwrap_or_else(|_| trace.rows().len().saturating_add_signed(start));
-    room::require(size_of::<Row>() * trace.rows().len().saturating_sub(start), "reading the trace")?;
-    let columns = PyDict::new(py);
+    trace_rows(py, names, trace, trace.rows().skip(start))
+}
+
+/// Returns the [selected](window::select) rows of a trace as columns, with the messages that were `sent` by label.
+pub fn trace_window<'py>(py: Python<'py>, inner: &Inner, window: Window) -> PyResult<Bound<'py, PyDict>> {
+    let trace = inner.world.trace();
+    let Selection { rows, sent } = window::select(trace, window)?;
+    let columns = trace_rows(py, &inner.env.names, trace, rows.into_iter())?;
+    columns.set_item("sent", sent)?;
+    Ok(columns)
+}
+
+fn trace_rows<'py, 'a>(
+    py: Python<'py>,
+    names: &Names,
+    trace: &Trace,
+    rows: impl ExactSizeIterator<Item = &'a Row>,
+) -> PyResult<Bound<'py, PyDict>> {
+    let (columns, count) = (PyDict::new(py), rows.len());
+    room::require(size_of::<Row>() * count, "reading the trace")?;
     // One pass fills all columns, since a long trace is far larger than the processor's caches.
-    let count = trace.rows().len().saturating_sub(start);
     let (mut time, mut kind) =
         (new_column(&columns, "time_ns", count)?, new_column(&columns, "kind", count)?);
     let (mut node, mut peer) = (new_column(&columns, "node", count)?, new_column(&columns, "peer", count)?);
@@ -51,7 +69,7 @@ pub fn trace<'py>(
     let (time, kind, label) = (time.as_slice_mut()?, kind.as_slice_mut()?, label.as_slice_mut()?);
     let (node, peer) = (node.as_slice_mut()?, peer.as_slice_mut()?);
     let (id, cause) = (id.as_slice_mut()?, cause.as_slice_mut()?);
-    for (at, row) in trace.rows().skip(start).enumerate() {
+    for (at, row) in rows.enumerate() {
         (time[at], kind[at], label[at]) = (row.time as i64, row.kind as u8, row.label);
         (node[at], peer[at], id[at], cause[at]) = (index(row.node), index(row.peer), row.id, row.cause);
     }

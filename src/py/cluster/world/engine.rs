@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use distlab_py_convert::errors::class::{ClusterBusy, ClusterHalted, InternalError, LiveError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
-use distlab_py_convert::guard::panic_message;
+use distlab_py_convert::guard::{guarded, panic_message};
 use distlab_py_convert::room;
 use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
@@ -408,6 +408,18 @@ impl Stop {
 }
 
 impl Inner {
+    /// Returns a copy of the world, with another seed if one is given.
+    pub fn fork(&self, seed: Option<u64>) -> PyResult<World<Actor>> {
+        let mut world = guarded(Some(self.world.seed()), || self.world.clone())?;
+        if let Some(fault) = fault::take() {
+            return Err(fault.error);
+        }
+        if let Some(seed) = seed {
+            world.reseed(seed);
+        }
+        Ok(world)
+    }
+
     fn check_memory(&mut self, py: Python<'_>, elapsed_ns: u64) -> PyResult<u64> {
         self.memory.check(py, &mut self.world, elapsed_ns)
     }

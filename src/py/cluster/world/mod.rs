@@ -25,6 +25,7 @@ mod running;
 pub mod save;
 mod schedules;
 mod snapshot;
+mod window;
 
 use std::collections::BTreeSet;
 
@@ -877,6 +878,11 @@ impl PyWorld {
         columns::trace(py, &inner.env.names, inner.world.trace(), start)
     }
 
+    fn trace_window<'py>(&self, py: Python<'py>, begin: f64, end: f64) -> PyResult<Bound<'py, PyDict>> {
+        self.0.fetch_activity(py)?;
+        columns::trace_window(py, &*self.0.open()?, (begin, end))
+    }
+
     fn restate_timeline(&self) -> PyResult<()> {
         self.0.open()?.world.restate_timeline();
         fault::take().map_or(Ok(()), |fault| Err(fault.error))
@@ -961,17 +967,7 @@ impl PyWorld {
 
     #[pyo3(signature = (seed = None))]
     fn fork(&self, py: Python<'_>, seed: Option<u64>) -> PyResult<Self> {
-        let fork = |inner: &Inner| {
-            let mut world = guarded(Some(inner.world.seed()), || inner.world.clone())?;
-            if let Some(fault) = fault::take() {
-                return Err(fault.error);
-            }
-            if let Some(seed) = seed {
-                world.reseed(seed);
-            }
-            Ok(world)
-        };
-        self.0.derive(py, fork).map(Self)
+        self.0.derive(py, |inner| inner.fork(seed)).map(Self)
     }
 
     #[pyo3(signature = (notes = None, spool = None))]
