@@ -21,6 +21,17 @@ class Journal(dl.Node):
         cx.reply(op)
 
 
+class Table(dl.Node):
+    """Keeps each request in a dict, which the player's copy of the node has too."""
+
+    def on_start(self, cx):
+        self.calls = {}
+
+    def on_call(self, cx, op, call):
+        self.calls[len(self.calls)] = call[0]
+        cx.reply(op)
+
+
 def resharded():
     web = dl.LoadBalancer(2, work="1ms", workers=50, backend=["g0"])
     site = dl.System({"web": web, "g0": dl.Raft(3), "g1": dl.Raft(3)}, seed=3)
@@ -35,6 +46,7 @@ SYSTEMS = {
     "chain": lambda: dl.Chain(3, seed=3),
     "dynamo": lambda: dl.Dynamo(5, seed=3),
     "python": lambda: dl.Cluster.of({"a": Journal()}, seed=3),
+    "python table": lambda: dl.Cluster.of({"a": Table()}, seed=3),
     "resharded": resharded,
 }
 
@@ -43,7 +55,7 @@ SYSTEMS = {
 def served(system, requests):
     """Return a cluster that has had so many requests, and its workload, which goes on."""
     cluster = SYSTEMS[system]()
-    load = cluster.workload(["a"] if system == "python" else 8, rate=1_000, start="1s", keys=1_000)
+    load = cluster.workload(["a"] if system.startswith("python") else 8, rate=1_000, start="1s", keys=1_000)
     return cluster.run(until=1 + requests / 1_000), load
 
 

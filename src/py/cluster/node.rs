@@ -465,7 +465,8 @@ pub(super) fn deepcopy<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, P
     static DEEPCOPY: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let py = object.py();
     let copy = DEEPCOPY.import(py, "copy", "deepcopy")?;
-    let copied = copy.call1((object,)).and_then(|it| {
+    let copied = order::flat_copies(object).and_then(|memo| {
+        let it = copy.call1((object, memo))?;
         order::attributes(&it)?.map_or(Ok(()), |dict| order::sort_sets(&dict, true))?;
         order::sort_sets_in_slots(&it, true)?;
         Ok(it)

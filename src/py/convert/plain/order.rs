@@ -97,6 +97,28 @@ pub fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py,
     Ok(found.and_then(|it| it.cast_into::<PyDict>().ok()))
 }
 
+/// Returns a memo for `copy.deepcopy`, with copies of an object's attributes that are dicts or lists of immutable
+/// values. A shallow copy of such a table is equal to a deep one, and about a hundred times as fast.
+pub fn flat_copies<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
+    let is_immutable = |value: &Bound<'_, PyAny>| {
+        is_simple(value)
+            || exactly::<PyTuple>(value).is_some_and(|tuple| tuple.iter().all(|it| is_simple(&it)))
+    };
+    let (memo, originals) = (PyDict::new(object.py()), PyList::empty(object.py()));
+    for (_, value) in attributes(object)?.into_iter().flatten() {
+        let is_flat = match exactly::<PyDict>(&value) {
+            Some(dict) => dict.iter().all(|(key, item)| is_immutable(&key) && is_immutable(&item)),
+            None => exactly::<PyList>(&value).is_some_and(|list| list.iter().all(|item| is_immutable(&item))),
+        };
+        if is_flat {
+            memo.set_item(value.as_ptr().addr(), value.call_method0(intern!(object.py(), "copy"))?)?;
+            originals.append(value)?;
+        }
+    }
+    memo.set_item(memo.as_ptr().addr(), originals)?; // as deepcopy does, so that no id is reused
+    Ok(memo)
+}
+
 /// Returns the values in the `__slots__` of an object, or `None` if there are none.
 pub fn slots<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyDict>>> {
     let py = object.py();

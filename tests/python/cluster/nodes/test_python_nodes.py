@@ -548,3 +548,21 @@ def test_no_invariant_is_lost_to_a_decorator_a_namesake_or_a_forgotten_all():
     ):
         with pytest.raises(dl.ParameterTypeError):
             dl.swarm(lambda seed: passing(Token, seed=seed), runs=1, until="1s", **wrong)
+
+
+class Tables(dl.Node):
+    def on_start(self, cx):
+        self.flat, self.nested, self.in_tuple = {"k": (1, "x")}, {"k": [1]}, [([1],)]
+        self.alias = {"of flat": self.flat}
+
+    def on_call(self, cx, op, call):
+        self.flat[call] = call
+        self.nested["k"].append(call)
+        self.in_tuple[0][0].append(call)
+        cx.reply(op, [len(self.alias["of flat"]), len(self.nested["k"]), len(self.in_tuple[0][0])])
+
+
+def test_a_fork_has_its_own_tables_with_the_same_aliases():
+    original = dl.Cluster.of([Tables()]).run()
+    for key, cluster in (("a", original.fork()), ("b", original)):
+        assert cluster.run_until(op := cluster.call("n0", key)) and op.result == [2, 2, 2]
