@@ -16,11 +16,25 @@ pub struct TwoPhaseSet {
 
 impl TwoPhaseSet {
     pub fn merge(&mut self, other: &Self, config: &Config) {
-        self.added.extend(other.added.iter().cloned());
+        unite(&mut self.added, &other.added);
         if !config.breaks(Mutant::DropTombstones) {
-            self.removed.extend(other.removed.iter().cloned());
+            unite(&mut self.removed, &other.removed);
         }
     }
+}
+
+/// Adds the items of `other` to a set. A whole state has few new ones, which one pass over both sets finds.
+fn unite(set: &mut SortedSet<Value>, other: &SortedSet<Value>) {
+    if other.len() < set.len() / 2 {
+        return set.extend(other.iter().cloned());
+    }
+    let mut known = set.iter().peekable();
+    let is_new = |item: &&Value| {
+        while known.next_if(|it| it < item).is_some() {}
+        known.next_if_eq(item).is_none()
+    };
+    let new: Vec<Value> = other.iter().filter(is_new).cloned().collect();
+    set.extend(new);
 }
 
 /// A set that tags each addition with its dot. It needs no tombstones: an addition has been removed if its
