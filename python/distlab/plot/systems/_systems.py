@@ -347,13 +347,17 @@ def draw_map_reduce(picture: Picture, cluster: Any) -> Axes:
     if not cluster.jobs:
         return draw_gfs(picture, cluster)
     periods: list[Period] = []
-    for tasks in (job.tasks for job in cluster.jobs):
+    known = [job for job in cluster.jobs if job._known_statistics() is not None]
+    for tasks in (job.tasks for job in known):
         periods += zip(*(tasks[it] for it in ("node", "start", "end", "kind")), strict=True)
 
     def phase(active: Counter[str]) -> Phase:
         return Phase(" and ".join(sorted(active)), "\n".join(counted(active[it], it) for it in sorted(active)))
 
-    return picture.bars(_of_periods(picture.rows, periods, phase), {"map": BLUE, "reduce": ORANGE}, to_scale=True)
+    lost = len(cluster.jobs) - len(known)
+    remark = f"not drawn: {counted(lost, 'job')} whose tasks were lost in a coordinator crash" if lost else None
+    colours = {"map": BLUE, "reduce": ORANGE}
+    return picture.bars(_of_periods(picture.rows, periods, phase), colours, remark=remark, to_scale=True)
 
 
 def draw_transactions(picture: Picture, _: Any) -> Axes:

@@ -163,15 +163,19 @@ class JobOp(Op):
         )
         raise LivelockError("coordinator", detail=problem)
 
-    def _statistics(self) -> Any:
-        """Return the statistics of the job's tasks, also while it runs."""
+    def _known_statistics(self) -> Any:
+        """Return the statistics of the job's tasks, also while it runs; None if a coordinator crash has lost them."""
         if self._summary is not None:
             return self._summary
-        pending = self._ended is None
-        summary = self._cluster._progress(self.number) if pending else self._ended[1]["summary"]
-        if summary is None and pending and self._cluster.up("coordinator"):
+        if self._ended is not None:
+            return self._ended[1]["summary"]
+        summary = self._cluster._progress(self.number)
+        if summary is None and self._cluster.up("coordinator"):
             return {"attempts": [], "read": [0, 0, 0], "moved": []}  # the coordinator has not received the job yet
-        if summary is None:
+        return summary
+
+    def _statistics(self) -> Any:
+        if (summary := self._known_statistics()) is None:
             raise ParameterError("job", self, "a job that was not lost in a coordinator crash")
         return summary
 
