@@ -189,7 +189,8 @@ class LoadSummary(RunResult, dict[str, float]):
 
         The groups are the 1% of the requests around the ``"median"``, and the slowest 1%, the ``"tail"``; of each, at
         most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. An
-        unanswered request counts with its wait so far. :func:`distlab.plot.latency_breakdown` draws the times.
+        unanswered request counts with its wait so far, and a failed one only if all have failed.
+        :func:`distlab.plot.latency_breakdown` draws the times.
 
         A single cluster needs ``trace="full"``. Its times are the means of :class:`RequestPath`, by node and kind.
 

@@ -48,7 +48,8 @@ def test_a_healthy_cluster_serves_every_request(name, slow):
         # Transactions that overlap may abort each other.
         aborted = counts["fail"] if name.endswith(("Commit", "Transactions")) else 0
         assert counts["ok"] + aborted == sum(counts.values()) and counts["ok"] > 2 * aborted
-    assert suspicions(cluster) == {}
+    # Phi assumes normal delays, so one of 2,400 heartbeats with a heavy tail exceeds its timeout in a fifth of the seeds.
+    assert sum(suspicions(cluster).values()) <= ((name, slow) == ("Heartbeats", "tail"))
     assert elections(cluster) == at_first or name == "MapReduce"
 
 

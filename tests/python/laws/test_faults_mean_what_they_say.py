@@ -29,6 +29,12 @@ FAILOVER = {
 }
 """The systems that survive the loss of their busiest node, and the seconds for which a lease may delay that."""
 
+BREAKERS = {"queue>Chain": 5}
+"""The seconds for which a circuit breaker stays open after a failover."""
+
+COMMIT_WAIT = {"web>Spanner"}
+"""The systems whose latency is mostly the commit wait, during which their replication runs."""
+
 CLOCKS = {"Ntp", "Cristian", "Berkeley"}
 ONSET = 2
 NO_EFFECT = r"(\)|jump) has no effect"
@@ -163,7 +169,7 @@ def fails_over(fault, spares=()):
     def holds(name):
         if store_of(name) not in FAILOVER:
             return hurts(fault, spares=spares)(name)
-        found = measure(name, fault, until=6 + FAILOVER[store_of(name)])
+        found = measure(name, fault, until=6 + FAILOVER[store_of(name)] + BREAKERS.get(name, 0))
         return found.in_the_end > 0.9
 
     return holds
@@ -253,10 +259,12 @@ EXPECTATIONS = {
     "lie": lies_are_heard,
     "slow: extra": hurts(everywhere("slow", extra="5ms"), is_late=True),
     # The one message of a register takes too small a part of its round trip.
-    "slow: factor": hurts(everywhere("slow", factor=50), spares={"Register", "web>Register"}, is_late=True),
+    "slow: factor": hurts(
+        everywhere("slow", factor=50), spares={"Register", "web>Register", *COMMIT_WAIT}, is_late=True
+    ),
     "slow: factor, as advised": hurts(everywhere("slow", factor=30), is_late=True, service="0.2ms"),
     "disk_slow: extra": hurts(everywhere("disk_slow", extra="20ms"), is_late=True),
-    "disk_slow: factor": hurts(everywhere("disk_slow", factor=10), is_late=True),
+    "disk_slow: factor": hurts(everywhere("disk_slow", factor=10), spares=COMMIT_WAIT, is_late=True),
     "disk_slow: factor, as advised": hurts(everywhere("disk_slow", factor=30), is_late=True, disk=dl.Disk(sync="1ms")),
     "disk_full": hurts(everywhere("disk_full")),
     "disk_lies": lying_disks_lose_data,

@@ -6,6 +6,7 @@ import pytest
 
 import distlab as dl
 from support.catalogue import ALONE, SYSTEMS, WITH_WORKLOAD
+from support.jobs import with_job
 from support.tiers import slow
 
 pytestmark = pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")
@@ -29,7 +30,7 @@ def healthy_run(seed):
         cluster = dl.LoadBalancer(servers := draw.randint(1, 8), work=work, **options)
         rate = 100 * servers * draw.uniform(0.1, 0.7)
     else:
-        cluster = SYSTEMS[name](**options)
+        cluster = with_job(SYSTEMS[name](**options))
     is_closed = draw.random() < 0.25
     load = {"think": dl.Exponential("50ms")} if is_closed else {"rate": rate}
     start, length = draw.choice([0, 1]), draw.choice([3, 5, 10])

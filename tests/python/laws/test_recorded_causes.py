@@ -102,7 +102,7 @@ def test_a_breakdown_is_the_mean_of_the_paths_of_its_requests(name, fault):
     causes = causes_of(cluster.run(until="6s"))
     for start in (1, 1.21, 1.25, 1.3):
         ops = [op for op in cluster._view.operations() if op["load"] == 0 and op["called_ns"] >= start * 1e9]
-        ops = [op for op in ops if op["outcome"] != "fail"]  # as in the statistics of latency
+        ops = [op for op in ops if op["outcome"] != "fail"] or ops  # failures count only alone
         ranked = sorted((op for op in ops if op["replied_ns"]), key=lambda op: op["replied_ns"] - op["called_ns"])
         others = len(ranked) - math.ceil(len(ranked) / 100)
         groups = {"median": ranked[others // 2 : len(ranked) - others // 2], "tail": ranked[others:]}

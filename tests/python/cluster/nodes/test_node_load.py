@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab.plot.diagrams._contents import payloads_of
 from support.drawn_joins import small_parts
 from support.greeters import greeters
 from support.paths import ROOT
@@ -82,24 +83,38 @@ def started(system, **options):
     return cluster
 
 
+def batch_sizes(trace):
+    """Return the number of entries of PBFT's messages that have several. Each after the first costs a tenth."""
+    count = {
+        "view_change": lambda fields: len(fields["change"]["prepared"]),
+        "new_view": lambda fields: sum(len(change["prepared"]) for _, change, _ in fields["view"]["changes"]),
+        "missed": lambda fields: len(fields["missed"]["committed"]),
+    }
+    batches = {row["id"]: row for row in trace.rows("deliver") if row["label"] in count}
+    payloads, _ = payloads_of(trace, {id: row["peer"] for id, row in batches.items()})
+    return {("deliver", id): count[row["label"]](payloads[id]["pbft"][row["label"]]) for id, row in batches.items()}
+
+
 def from_trace(cluster, edges, service, request_kinds):
     """Compute the load from a full trace, by replaying each node's queue with its constant service time."""
     rows, end = defaultdict(list), round(cluster.now * 1e9)
     edges = np.round(edges * 1e9)
     for row in cluster.trace.rows():
-        rows[row["node"]].append((round(row["time"] * 1e9), row["kind"], row["label"]))
+        rows[row["node"]].append((round(row["time"] * 1e9), row["kind"], row["label"], row["id"]))
+    entries = batch_sizes(cluster.trace) if isinstance(cluster, dl.Pbft) else {}
     found, bypassing = defaultdict(dict), OUT_OF_BAND if hasattr(cluster, "outages") else ()
     for node, events in rows.items():
         times, queued, busy, free, up = defaultdict(list), [], [], 0, False
-        faults = [(time, kind) for time, kind, _ in events if kind in ("pause", "resume", "crash")]
-        for time, kind, label in events:
+        faults = [(time, kind) for time, kind, *_ in events if kind in ("pause", "resume", "crash")]
+        for time, kind, label, id in events:
             times[kind].append(time)
             if kind in ("start", "crash"):
                 up, free = kind == "start", time
             if kind not in ("deliver", "call") or not up or label in bypassing:
                 continue
             begins = max(free, time)
-            handled = free = begins + (0 if kind == "call" and label in SET_UP else service[node])
+            cost = service[node] + service[node] * max(entries.get((kind, id), 1) - 1, 0) // 10
+            handled = free = begins + (0 if kind == "call" and label in SET_UP else cost)
             pauses = [it for t, it in faults if it != "crash" and t <= free]
             if pauses[-1:] == ["pause"]:
                 handled = next((t for t, it in faults if it == "resume" and t > free), np.inf)

@@ -8,13 +8,14 @@ SILENT = {
     # ---- by design
     "is documented as harmless, so that a loop may pass it to every variant": """explore:seed compare_policies:keys
         Cluster.explore:eventual_repair memory.emat:form=no_walk_on_fault memory.paging.simulate:seed
-        explore:symmetry&* explore:reduction&* Dynamo:sloppy&hints=off hashing.sample_keys:seed*""",
+        explore:symmetry&* explore:reduction&* Dynamo:sloppy&hints=off hashing.sample_keys:seed*
+        Gfs:lookups=master MapReduce:lookups=master""",
     "stands beside an argument that asks for nothing at all, which the result shows": """FaultVerbs.lie:*&rate=0
         FaultVerbs.disk_full:duration&full=False FaultVerbs.disk_lies:duration&probability=0
         FaultVerbs.wander:*&step_ppm=0 election_times:*&deadline=0 mapreduce.sample_text:*&words=0
         Job.modelled:reduce_output&map_output=0""",
     "asks for what happens anyway": """Dsm:start&protocol=swap Dsm.workload:arrivals=fixed Network:count_kinds
-        Network:fifo&latency=0 plot.latency_series:draw=points RequestTrace.from_columns:logged_at&cost=None""",
+        plot.latency_series:draw=points RequestTrace.from_columns:logged_at&cost=None""",
     "changes only time, memory or a file": "causality:memory_bytes hashing.compare:repeats sweep:keep",
     "is a seed or a shuffle beside an argument that leaves it nothing to vary": """
         memory.generators.mixed_loop:seed&random_fraction=0 memory.generators.zipf:permute&alpha=0""",
@@ -23,9 +24,10 @@ SILENT = {
     "is used, but all participants wait equally long": "AtomicCommit.blocking_windows:nodes",
     # ---- for want of a scenario
     "lifts a refusal of a network that reorders": "MutualExclusion:unsafe Cluster.snapshot:unsafe",
+    "acts only on hosts": "Tolerance:spared_files",
     "needs several nodes, or a lost request": "Register:hardware&network Register.workload:servers Register.workload:tries",
     "needs lost messages, or a crash at the right moment": """Tcp:syn_retries FaultVerbs.crash:torn
-        FaultVerbs.crash:corrupt Transactions:tries&control=none""",
+        Transactions:tries&control=none""",
     "needs several failed elections in a row": "Raft:election_backoff Paxos:election_backoff",
     "needs a fault that slows a disk": "Raft:leader_waits*&hardware=ideal Paxos:leader_waits*&hardware=ideal",
     "needs other errors, or more outages": """Retry(Rpc):on OutlierEjection:keep_last LoadBalancer:redispatch
@@ -56,7 +58,6 @@ SILENT = {
 
 INVISIBLE = {
     "changes how servers schedule their work, but no request": "LoadBalancer:cores*",
-    "names a variation that cannot act, and thereby switches the others off": "Tolerance:variations=*short_writes*",
     "makes free faults, which these forms do not charge for a walk": "memory.emat:p&form=* memory.emat:fault*&form=*",
 }
 """The cases whose warning is true, although they change the fingerprint or the result in another way."""

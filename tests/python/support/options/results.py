@@ -143,7 +143,8 @@ def of_checkers():
         "RequestTrace.from_columns": [
             partial(dl.RequestTrace.from_columns, log, **more)
             for more in ({}, {"kind": "verb", "cost": "other", "cost_unit": "1ms", "status": "rc"})
-        ],
+        ]
+        + [lambda **options: dl.RequestTrace.from_columns({"time": ["1,250", "2,500"]}, **{"decimal": "."} | options)],
         "RequestTrace.own_work": [partial(overlapping.own_work, **more) for more in ({}, {"cores": 1})],
         "clocks.Lamport.receive": [lambda **options: dl.clocks.Lamport().receive(dl.clocks.Lamport(5), **options)],
         "spanner.commit_stamp": [partial(dl.spanner.commit_stamp, (0, 1))],
@@ -314,7 +315,7 @@ def of_plots():
     }
     return {f"plot.{name}": [given(getattr(dl.plot, name), make)] for name, make in data.items()} | {
         "plot.sweep": [given(dl.plot.sweep, swept, x="size", y=y) for y in ("time", "kind")],
-        "Sweep.plot": [on(swept, "plot", x="size", y="time")],
+        "Sweep.plot": [on(swept, "plot", x="size", y=y) for y in ("time", "kind")],
         "plot.ring_change": [lambda **options: dl.plot.ring_change(ring(), ring(3), **options)],
         "Trace.plot": [on(lambda: ballot().trace, "plot")],
         "Phi.plot": [on(partial(dl.Phi, heartbeat="1s"), "plot")],

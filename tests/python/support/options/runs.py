@@ -63,6 +63,8 @@ def under(conditions, scenario, *arguments, **usual):
 
 def with_options(condition, name, /, **options):
     cluster = run(name, condition, options)
+    if name == "Berkeley":  # its messages do not tell how far a clock has slewed
+        return [cluster, [cluster.clock(node).error for node in cluster.nodes]]
     return [cluster, cluster.check()] if name == "Broadcast" else cluster
 
 
@@ -138,6 +140,7 @@ SPECIAL = {
 VARIANTS = [
     ("Transactions", {"control": "2pl", "tries": 3}, "deadlock victim lock_timeout backoff"),
     ("Transactions", {"batch": "20ms"}, "policy control"),
+    *((name, {"shadows": 1}, "lookups") for name in ("Gfs", "MapReduce")),
     ("Dynamo", {"anti_entropy": "300ms"}, "leaves"),
     ("Tcp", {"congestion": "reno", "srtt": "1s"}, "ssthresh rttvar window"),
     ("LoadBalancer", {"policy": "hash", "cache": 5, "hit_work": 0}, "bound vnodes placement hit_work weights"),
@@ -194,7 +197,12 @@ def settings():
         ("Nginx", "LoadBalancer", "proxy", failing),
     ]:
         kind = attrgetter(label.partition("(")[0])(dl)
-        yield label, Subject(kind, under(CONDITIONS, with_setting, name, option, kind, usual, **EAGER.get(label, {})))
+        scenarios = under(CONDITIONS, with_setting, name, option, kind, usual, **EAGER.get(label, {}))
+        yield label, Subject(kind, scenarios + [with_counted_bytes] * (label == "Network"))
+
+
+def with_counted_bytes(**options):
+    return with_setting("light", "Raft", "network", dl.Network, {"hardware": "ideal"}, **options).metrics["bytes"]
 
 
 EAGER = {
@@ -248,6 +256,13 @@ class Store(dl.Node):
             self.data[str(call[1])] = call[2]
             cx.write(self.data)
         cx.reply(op, self.data.get(str(call[1])) if call[0] == "read" else None)
+
+
+class Writer(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.write([call])
+        cx.write([call, call])
+        cx.reply(op)
 
 
 def stores(seed=1):
@@ -314,7 +329,9 @@ def searches():
     store = partial(explored, stores, calls={"n0": [("write", "a", 1)], "n1": [("read", "a")]}, **small)
     specs = under([partial(dl.specs.TwoPhase, 3), partial(dl.specs.Peterson, flaw="ignores_turn")], explored, **small)
     yield "explore", Subject(dl.explore, [synod, store, *specs])
-    yield "Cluster.explore", Subject(cluster_explore, [synod, store])
+    faulty = partial(synod, faults=dl.Budget(crashes=1, partitions=1, lies=1))
+    writer = partial(explored, lambda: dl.Cluster.of([Writer()]), calls={"n0": [1]}, faults=dl.Budget(crashes=1))
+    yield "Cluster.explore", Subject(cluster_explore, [faulty, writer, synod, store])
     yield "Budget", Subject(dl.Budget, [lambda **options: synod(faults=dl.Budget(**{"crashes": 1} | options))])
     for name in dl.specs.__all__:
         kind = getattr(dl.specs, name)

@@ -13,7 +13,7 @@ from support.public_calls import calls, example
 
 NOT_SUBJECTS = {
     "runs programs, or acts only on hosts": "Hosts Hosts.* Here.* Processes Processes.* run_command FaultVerbs.disk_error",
-    "reads or writes files": """load *.load_from *.save Counterexample.load Cluster.unpack RequestTrace.read
+    "reads or writes files": """load *.load_from *.save Counterexample.load Cluster.unpack Plan.load
         RequestTrace.read memory.iter_* memory.read_*""",
     "is an interactive view, whose picture only a browser draws": "player spacetime widgets.*",
     "is a record, whose options are its fields": """CongestionWindow Content Counterexample Cut Entry Exploration Failure
@@ -21,7 +21,7 @@ NOT_SUBJECTS = {
         Promises RequestView Scorecard Story StoryStep Swarm Trace TraceComparison Verdict Workload DriftingClock clocks.Hybrid
         clocks.Lamport clocks.RoundTrips concurrency.Deadlock concurrency.Interleavings dsm.Array memory.Exercise
         memory.MemoryTrace memory.Replay memory.RequestTrace memory.WalkStep queueing.Prediction hashing.RingAssignment
-        memory.Timetable PathPart""",
+        memory.Timetable PathPart Capacity""",
     "is a base class, whose options are tried on the systems": "AtomicCommit ClockCluster Cluster",
     "passes its options on to a subject": """Generals.explore Gfs.explore History.check History.classify Broadcast.check Causality
         Capacity.plot LoadSummary.get System.service System.workload""",

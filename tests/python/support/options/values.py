@@ -116,7 +116,7 @@ def values_by_name():
         # pictures
         **{name: ["x"] for name in ("title", "label", "xlabel", "ylabel", "name")},
         "quantity": ["p50", "messages"], "unit": ["us", "ms"], "quantiles": [(0.7,)], "window": [(0, 0.002)],
-        "intervals": [["1s", "3s"]], "form": ["definition"],
+        "intervals": [["1s", "3s"]], "statistic": ["p90"], "form": ["definition"],
         "nodes": [["n0", "n1"], ["a0", "p0"]],
     }  # fmt: skip
 
@@ -168,7 +168,7 @@ def values_of_runs():
             "receive_window": [2000], "max_rto": ["1s"], "srtt": ["2s"], "granularity": ["2s"],
         },
         "Tolerance": {
-            "amid": [{"writing": dl.Amid("term")}], "serves_again": ["n0"],
+            "amid": [{"writing": dl.Amid("term")}], "serves_again": ["n0"], "spared_files": [["*.log"]],
             "hazards": [("pause",)], "alike": [("data",)], "idle": [("data",)], "consistent": ["linearizable"],
             "load": [{"rate": 9}], "requests": [[("read", "k")]], "serves_despite": [{"crash": 1}],
             "variations": Words([False, ["slow_syncs"], ["partial_writes"], ["short_writes"]]),
@@ -201,7 +201,7 @@ def values_of_runs():
 @cache
 def values_of_results():
     return {
-        "Berkeley.average": {"round_trips": [["1s"] * count for count in (2, 3, 4, 5)]},
+        "Berkeley.average": {"round_trips": [["1s"] * count for count in (2, 3, 4, 5)], "gamma": ["15min"]},
         "Dsm.array": {"dtype": ["int32"], "values": [[[1, 2]] * 3]},
         "Dynamo.join": {"rack": ["r1"]},
         "Gfs.damage": {"node": ["c0", "c1"]},
@@ -296,7 +296,7 @@ def values_of_structures():
 
 @cache
 def values_of_plots():
-    sweep = {"x": ["kind"], "y": ["cost"], "by": ["kind", "seed"], "value": ["cost"]}
+    sweep = {"x": ["kind"], "y": ["cost"], "by": ["kind", "seed", "size"], "value": ["cost"]}
     return {
         "Sweep.plot": sweep,
         "plot.axes": {"size": [(2, 2)]},
