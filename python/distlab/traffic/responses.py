@@ -29,6 +29,7 @@ from .statuses import (
     Source,
     StatusColumn,
     are_termination_states,
+    is_exit_code,
     source_of,
 )
 from .times import UNITS, BadCell
@@ -238,6 +239,7 @@ class Responses:
                 is_http and is_plain and column.has("zero")
             )
             is_likely |= column.has("2xx", "code") and (is_plain or "status" in label.lower())
+            is_likely |= is_exit_code(self._records.header[position]) and not column.forms.keys() <= {"blank", "zero"}
         elif column.source == Source.ERROR or column.source in _VERDICTS:
             is_likely = column.forms.keys() != {"blank"}
         elif not self.used:

@@ -19,7 +19,7 @@ from .records import Column
 
 __all__ = [
     *("ABSENT", "FAILED", "MESSAGE", "OK", "OUTCOMES", "REJECTED", "UNKNOWN", "UNREADABLE", "UPSTREAM", "Source"),
-    *("STATE", "WORD", "StatusColumn", "are_termination_states", "source_of", "success_values"),
+    *("STATE", "WORD", "StatusColumn", "are_termination_states", "is_exit_code", "source_of", "success_values"),
 ]
 
 OK, FAILED, UNKNOWN, ABSENT, UNREADABLE, REJECTED, MESSAGE, WORD = range(8)
@@ -48,13 +48,14 @@ class Source(IntEnum):
     TERMINATION = 7  # HAProxy's session state at disconnection
 
 
+_EXIT_CODE = "(exit|return|ret)(code|status)|rc"
 _NAMES = {
     Source.HTTP: "(http|sc|elb|downstream|edgeresponse|(http)?response)status(code)?|httpcode|(http)?responsecode",
     Source.GRPC: "(rpc)?grpc(status|code|statuscode|statusnumber)",
     Source.STATUS: "status(code)?",
     Source.SUCCESS: "(is|was)?(ok|success|successful|succeeded)",
-    Source.RELATED: ".*(status|statuscode|(resp|response|http|return|result)code)|code|result|outcome",
-    Source.ERROR: "(is|has)?(err|error|exception|failed|failure|timedout)(message|msg|type)?",
+    Source.RELATED: f".*(status|statuscode|(resp|response|http|return|result)code)|code|result|outcome|{_EXIT_CODE}",
+    Source.ERROR: "(is|has)?(err|error|exception|failed|failure|timedout)(message|msg|type|code)?|errno",
     Source.TERMINATION: "(haproxy)?terminationstate",
 }
 UPSTREAM = re.compile("upstream|origin|target|backend", re.IGNORECASE)
@@ -125,6 +126,11 @@ def source_of(name: Any) -> Source | None:
     names = plain_name(name, "status"), plain_name(last, "status")
     source = next((it for it, pattern in _NAMES.items() if any(re.fullmatch(pattern, name) for name in names)), None)
     return source if source is None or not UPSTREAM.search(parents) else max(source, Source.RELATED)
+
+
+def is_exit_code(name: Any) -> bool:
+    """Return whether a column's name is that of a program's or a function's result, of which 0 is often a success."""
+    return re.fullmatch(_EXIT_CODE, plain_name(str(name).rpartition(".")[2], "status")) is not None
 
 
 def are_termination_states(cells: Iterable[Any]) -> bool:

@@ -32,6 +32,9 @@ def test_values_with_one_reading_need_no_option():
         ("error", [None, "no healthy upstream", "'NoneType' object is odd", "not ok", "non 200"], "+----"),
         ("error", [0, 110, 204], "+--"),
         ("error", ["", *(f"connection {at} refused" for at in range(300)), "OK"], "+" + "-" * 300 + "+"),
+        ("error_code", [0, 110, None], "+-+"),
+        ("errno", [0, 104], "+-"),
+        ("exit_code", [0, 0], "++"),
         ("is_error", ["f", "t"], "+-"),
         ("failed", ["N", "Y"], "+-"),
         ("success", ["t", "f"], "+-"),
@@ -50,6 +53,7 @@ def test_doubtful_values_give_no_statuses_until_the_successes_are_named():
         ("status", "ok", "aborted"),
         ("status", 0, 137),
         ("response_code", 0, -1),
+        *((name, 0, 1) for name in ("exit_code", "exitStatus", "returncode", "rc")),
     ]:
         for form in FORMS:
             trace = read({name: cells}, form)
