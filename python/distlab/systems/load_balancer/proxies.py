@@ -70,7 +70,7 @@ def _time(value: Any, name: str, bare_unit: str = "s") -> str:
         parts = re.findall(_TIME_PART, value)
         total_ns = sum(int(number) * _UNITS[unit or bare_unit] for number, unit in parts)
         if bare_unit == "ms" and len(parts) > 1:
-            allowed = "a time with one unit, such as " + repr(_time(f"{total_ns}ns", name))
+            allowed = "a time with one unit, such as " + repr(_time(f"{total_ns}ns", name, bare_unit))
             raise ParameterError(name, value, f"{allowed}: HAProxy reads only {''.join(parts[0])}")
         value = f"{total_ns}ns"
     elif bare_unit == "ms" and re.fullmatch(r"[\d.\se+-]+", str(value)) and value != 0:
@@ -79,6 +79,8 @@ def _time(value: Any, name: str, bare_unit: str = "s") -> str:
     time_ns = nanoseconds(value, name)
     if bare_unit == "ms" and time_ns > MAX_HAPROXY_MS * _UNITS["ms"]:
         raise ParameterError(name, given, f"at most {MAX_HAPROXY_MS}ms (24.8 days), the longest time of HAProxy")
+    if bare_unit == "s" and 0 < time_ns < _UNITS["ms"]:
+        raise ParameterError(name, given, "at least 1ms, the smallest unit of nginx")
     unit = next((unit for unit in ("s", "ms", "us") if time_ns % _UNITS[unit] == 0), "ns")
     return f"{time_ns // _UNITS.get(unit, 1)}{unit}"
 

@@ -294,6 +294,8 @@ def test_settings_that_cannot_mean_what_they_say_are_named():
         dl.HAProxy(timeout_server="1m30s")
     with pytest.raises(dl.ParameterError, match="24.8 days.*'25d'"):
         dl.HAProxy(timeout_server="25d")
+    with pytest.raises(dl.ParameterError, match="at least 1ms.*'500us'"):
+        dl.Nginx(proxy_read_timeout="500us")
 
 
 @pytest.mark.thorough
