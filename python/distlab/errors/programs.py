@@ -201,10 +201,10 @@ class PageFault(MemoryFault):
 
 
 class OutOfMemory(DistlabError, MemoryError):
-    """There is no free frame for a page, or no free slot on the swap device for a page that must leave memory.
+    """An input or a run needs more memory than the process can have, or a simulated memory is full.
 
-    Also raised for an input that needs more memory than the process can have, before anything is allocated, and for
-    a run that outgrows that memory. Its message then says whether the cluster can still be saved to a file.
+    An input is refused before anything is allocated. For a run, the message says whether the cluster can still be
+    saved to a file. A simulated memory lacks a free frame, or a slot on the swap device for a page that must leave.
 
     Attributes
     ----------
