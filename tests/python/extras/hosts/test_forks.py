@@ -56,7 +56,7 @@ def test_every_method_of_the_simulator_is_logged_refused_or_known_to_change_noth
     reading += ["timers", "missing_states", "take_contents", "past_states", "payloads", "present_states"]
     reading += ["fault_log", "load_columns", "op_count", "record_activity", "request_kinds", "steps", "take_activity"]
     reading += ["select_outcomes", "pool_log", "pool_routing", "request_keys", "waiting_messages", "milestones"]
-    reading += ["node_log", "client_count", "cause_reader"]
+    reading += ["node_log", "client_count", "cause_reader", "trace_window"]
     unreachable += ["add_client", "round_trips"]  # workloads call hosts directly
     unreachable += ["search_starts", "interrupt_starts"]  # nor handlers that a crash can interrupt
     unreachable += ["record_starts", "remove_costs"]  # nor default costs
