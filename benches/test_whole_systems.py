@@ -71,6 +71,8 @@ MACHINES = {
 @pytest.mark.parametrize("system", [*STORES, *OTHERS, dl.Broadcast, dl.Bank])
 def test_with_costs_of_machines(benchmark, rate, system, machine):
     options, arrivals = MACHINES[machine]
+    if system is dl.LoadBalancer and "service" in options:  # a pool takes it only beside the work of a request
+        options = options | {"work": dl.Exponential("1ms")}
 
     def run():
         cluster = system(seed=1, **options)
