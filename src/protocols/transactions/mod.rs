@@ -31,8 +31,8 @@
 //!
 //! They hold for these reasons (in parentheses, the invariant's number and where it is enforced):
 //! - Votes and outcomes are durable before they are sent (2, 3: the order of effects).
-//! - Outcomes are stored per lane, a client session that runs one transaction at a time (1:
-//!   `coordinator/mod.rs`).
+//! - Outcomes are stored per lane, a client session that has one open transaction at a time, also across
+//!   restarts of the client (1: `coordinator/mod.rs`).
 //! - A server forgets a transaction that it has aborted, and then votes against it (5: `server/locking.rs`).
 //! - A waiter is younger (wound-wait) or older (wait-die) than all owners that it waits for (6:
 //!   `components/locks/table.rs`).

@@ -17,6 +17,7 @@ mod validation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_components::program::Reason;
 use distlab_components::retransmission::Retries;
 use distlab_components::serial::validate;
 use distlab_data::{Deserialize, Serialize};
@@ -59,9 +60,9 @@ pub struct Coordinator {
     /// The commits whose acknowledgements are overdue.
     #[serde(default)]
     retries: Retries<Serial>,
-    /// An index of the transactions in `batch` and `rounds`; `None` until it is needed.
+    /// An index of the transactions in `batch` and `rounds`, by client session; `None` until it is needed.
     #[serde(skip)]
-    open: Ghost<Option<BTreeSet<TxnId>>>,
+    open: Ghost<Option<BTreeMap<(NodeId, u32), TxnId>>>,
 }
 
 impl Coordinator {
@@ -150,17 +151,37 @@ impl Coordinator {
             Some(it) if it.txn.lane_order() > txn.lane_order() => return, // the session has moved on to a later attempt
             _ => {}
         }
-        let open = self.open.get_or_insert_with(|| {
-            self.batch.iter().map(|(it, _)| *it).chain(self.rounds.values().map(|it| it.txn)).collect()
-        });
-        if !open.insert(txn) {
-            return;
+        match self.open().get(&txn.session()).copied() {
+            Some(other) if other.lane_order() >= txn.lane_order() => return,
+            Some(earlier) => self.abandon(cx, earlier),
+            None => {}
         }
+        self.open().insert(txn.session(), txn);
         cx.park(("commit", txn));
         match self.config.control {
             Control::Graph { batch, .. } => self.gather(cx, txn, body, batch),
             _ => self.open_round(cx, txn, &body),
         }
+    }
+
+    fn open(&mut self) -> &mut BTreeMap<(NodeId, u32), TxnId> {
+        self.open.get_or_insert_with(|| {
+            let all = self.batch.iter().map(|(it, _)| *it).chain(self.rounds.values().map(|it| it.txn));
+            all.map(|txn| (txn.session(), txn)).collect()
+        })
+    }
+
+    /// Aborts an open transaction whose client has restarted and reuses the session. If it ended later, its outcome
+    /// would replace that of the session's next transaction, which a retransmission would then run again.
+    fn abandon(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId) {
+        let cx = &mut cx.serving([("commit", txn)], "retry");
+        if let Some(serial) =
+            self.rounds.iter().find(|(_, round)| round.txn == txn).map(|(serial, _)| *serial)
+        {
+            return self.abort_round(cx, serial, Reason::Lost);
+        }
+        self.batch.retain(|(other, _)| *other != txn);
+        self.finish(cx, txn, Err(Reason::Lost), vec![]);
     }
 
     /// Returns a round ID that is greater than all earlier ones, including those of earlier incarnations.
@@ -172,7 +193,7 @@ impl Coordinator {
     /// Writes the outcome of a transaction atomically with `writes`, and sends it to the client.
     fn finish(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, end: End, mut writes: Vec<Write>) {
         if let Some(open) = self.open.as_mut() {
-            open.remove(&txn);
+            open.remove(&txn.session());
         }
         writes.push(Write::Ended(txn.session(), Some(Ended { txn, end })));
         cx.write(Write::All(writes));

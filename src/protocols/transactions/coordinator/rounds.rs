@@ -72,7 +72,7 @@ impl Coordinator {
     }
 
     /// Aborts a round. Only the outcome is written, because a missing commit record means abort.
-    fn abort_round(&mut self, cx: &mut Cx<'_, Node>, serial: Serial, reason: Reason) {
+    pub(super) fn abort_round(&mut self, cx: &mut Cx<'_, Node>, serial: Serial, reason: Reason) {
         let Some(round) = self.rounds.remove(&serial) else { return };
         self.finish(cx, round.txn, Err(reason), vec![]);
         for server in round.shares.keys() {
