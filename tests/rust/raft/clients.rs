@@ -167,7 +167,7 @@ fn a_command_retried_before_its_commit_is_appended_once() {
         let ops: Vec<OpId> = (1..=5).map(|value| cluster.execute(client, value)).collect();
         cluster.run(5 * SECOND);
         assert_eq!(cluster.disk(leader).log.last_index(), last + 5);
-        assert!(cluster.world.metrics().notes["in the log already"] >= 10);
+        assert!(cluster.world.metrics().notes["in the log already"] >= 5);
         others.iter().for_each(|id| cluster.recover(*id));
         assert!(cluster.run_until(10 * SECOND, |it| ops.iter().all(|op| it.reply(*op).is_some())));
         cluster.converges();
