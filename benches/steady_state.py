@@ -126,7 +126,7 @@ def main():
         for seed in range(options.first_seed, options.first_seed + options.seeds):
             load = run(seed)
             rows.append(measure(load, truths))
-            remarks.append(bool(load.summary()._steady_remark))
+            remarks.append("steady" in str(load.summary()).lower())
         line = f"{name:22}{np.mean(remarks):>8.1%}"
         for right, flagged, widths in np.transpose(rows, (1, 2, 0)):
             width = math.nan if flagged.all() else np.nanmedian(widths)
