@@ -293,7 +293,11 @@ SYSTEMS: Mapping[str, Entry] = {
     "RaftSafety": checked(dl.RaftSafety()),
     "RaftSafety:mutable": checked(dl.RaftSafety(), has_mutable_entries=True),
     "Rpc": Entry(rpc, ("operations", "clients", "faults")),
-    "Spanner": Entry(store(dl.Spanner), sizes={"operations": {"operations": 400}}),
+    "Spanner": Entry(
+        store(dl.Spanner),
+        sizes={"operations": {"operations": 400}},
+        expected={"faults": "a restart applies the whole log, which is never compacted"},
+    ),
     "Swim": Entry(periodic(dl.Swim, 1.0), TIMERS, MANY_NODES),
     "Synod": Entry(lambda size, options: loaded(dl.Synod(size.nodes, size.nodes, **options), size), TIMERS),
     "Tcp": Entry(tcp, ("operations", "faults")),
