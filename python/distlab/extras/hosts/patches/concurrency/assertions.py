@@ -29,14 +29,16 @@ def install() -> None:
     real = redirect_attribute(Future, "set_exception", set_exception)
     for name in ("result", "exception"):
         _notice_retrieval(name)
+    if hasattr(Future, "_get_snapshot"):  # with which asyncio reads a thread's result, from Python 3.15 on
+        _notice_retrieval("_get_snapshot")
     _hide_callback()
     after_import("socketserver", _notice_failed_handlers)
 
 
 def _notice_retrieval(name: str) -> None:
-    def retrieve(_: Incarnation, future: Future[Any], timeout: float | None = None) -> Any:
+    def retrieve(_: Incarnation, future: Future[Any], *arguments: Any, **options: Any) -> Any:
         try:
-            return real(future, timeout)
+            return real(future, *arguments, **options)
         finally:
             if hasattr(future, _UNRETRIEVED):
                 setattr(future, _UNRETRIEVED, False)
