@@ -927,8 +927,8 @@ class World:
         """Return a new world that continues from a snapshot. Its nodes have no snapshot recorders."""
 
     # Forking, model checking and saving.
-    def fork(self, seed: int | None = None) -> World:
-        """Return a copy of the world. It continues identically unless it is given another ``seed``."""
+    def fork(self, seed: int | None = None, trace: bool = True) -> World:
+        """Return a copy of the world, with or without its trace. It continues identically unless it has a ``seed``."""
 
     def trials(
         self,

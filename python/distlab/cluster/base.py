@@ -494,6 +494,14 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, OwnWorkloads, Monitor
                 pass
         return copy
 
+    def _fork_with_new_trace(self) -> Self:
+        if not isinstance(self._world, World):  # hosts and parts have their own ways to fork
+            return self.fork().set_trace("full", clear=True)
+        copy = self._copy()
+        copy._use_world(self._world.fork(trace=False))
+        copy._clear_trace(is_gap=self._has_had_notes())
+        return copy.set_trace("full", clear=True)
+
     def _copy(self) -> Self:
         """Return a copy of the Python side of the cluster. The caller must give it a world of its own."""
         copy = object.__new__(type(self))

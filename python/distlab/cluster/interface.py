@@ -291,6 +291,10 @@ class ReaderInterface(_PackageMembers):
     def _clear_trace(self, *, is_gap: bool) -> None:
         """Delete the rows of the trace. With ``is_gap``, its readers learn that the rows until now are missing."""
 
+    @abstractmethod
+    def _fork_with_new_trace(self) -> Self:
+        """Return a fork with an empty full trace, without the time for copying a long one."""
+
     def _checkpoint(self) -> Checkpoint:
         """Return a checkpoint of the present moment."""
         return cast("Cluster", self).fork()

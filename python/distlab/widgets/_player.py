@@ -758,9 +758,8 @@ class _FinishedPlayer(Player):
 
 def _recorded(cluster: Cluster, tables: Tables, end_ns: int | None, events: int) -> Recording:
     """Record a fork of a cluster up to a time or a number of events."""
-    copy = cluster.fork()
-    if len(cluster._view.trace_from(-LONG_TRACE - 1)["kind"]) > LONG_TRACE:  # the recording would read and clear it
-        copy.set_trace("full", clear=True)
+    is_long = len(cluster._view.trace_from(-LONG_TRACE - 1)["kind"]) > LONG_TRACE  # the recording would clear it
+    copy = cluster._fork_with_new_trace() if is_long else cluster.fork()
     recording = Recording(copy, tables, _sent_ns(cluster))
     recording.begin(False)
     recording.run(end_ns, events)

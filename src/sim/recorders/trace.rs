@@ -274,6 +274,15 @@ impl Trace {
         self.rows.clear();
         self.dropped = 0;
     }
+
+    /// Returns a copy as after [`clear`](Self::clear), without copying any row.
+    pub(crate) fn cleared(&self) -> Self {
+        Self {
+            labels: self.labels.clone(),
+            numbers: self.numbers.clone(),
+            ..Self::new(self.level, self.capacity)
+        }
+    }
 }
 
 #[cfg(test)]

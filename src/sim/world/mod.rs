@@ -550,6 +550,18 @@ impl<P: Protocol> World<P> {
         self.core.trace.clear();
         (self.core.payloads, self.core.states) = Default::default();
     }
+    /// Returns a copy as after [`clear_trace`](Self::clear_trace), without the time for copying a long trace.
+    pub fn clone_without_trace(&mut self) -> Self
+    where
+        Self: Clone,
+    {
+        let (cleared, core) = (self.core.trace.cleared(), &mut self.core);
+        let trace = std::mem::replace(&mut core.trace, cleared);
+        let records = (trace, std::mem::take(&mut core.payloads), std::mem::take(&mut core.states));
+        let copy = self.clone();
+        (self.core.trace, self.core.payloads, self.core.states) = records;
+        copy
+    }
     /// Sets the amount of detail that the trace records from now on.
     pub fn set_trace(&mut self, level: TraceLevel) {
         self.core.trace.set_level(level, self.core.now);

@@ -147,6 +147,15 @@ def test_a_player_reads_only_the_end_of_a_long_trace(monkeypatch):
     assert 0 < sum(sizes) < rows / 3
 
 
+def test_a_fork_without_its_trace_equals_one_that_has_cleared_it():
+    raft = traced()
+    rows = raft.trace.rows()
+    quick, cleared = raft._fork_with_new_trace().run_for(0.1), raft.fork().set_trace("full", clear=True).run_for(0.1)
+    assert quick.fingerprint == cleared.fingerprint and quick.trace.gap == cleared.trace.gap
+    assert quick.trace.columns["id"].tolist() == cleared.trace.columns["id"].tolist() != []
+    assert raft.trace.rows() == rows
+
+
 def test_a_player_knows_the_send_time_of_an_old_message(monkeypatch):
     raft = dl.Raft(3, seed=1, trace="full").run(until="1s")
     follower = next(node for node in raft.nodes if node != raft.leader)

@@ -155,15 +155,15 @@ impl Engine {
     pub fn derive(
         &self,
         py: Python<'_>,
-        copy: impl FnOnce(&Inner) -> PyResult<World<Actor>>,
+        copy: impl FnOnce(&mut Inner) -> PyResult<World<Actor>>,
     ) -> PyResult<Self> {
         // Reading the resident bytes lets other threads run, which may fork this world too, so it holds no lock.
         let resident = room::resident_bytes(py)?;
-        let inner = self.open()?;
+        let mut inner = self.open()?;
         inner.memory.require_copy(py, &inner.world)?;
         let owner = Owner::of_fork(self.owner.bind(py))?;
         let scope = owner.get().enter();
-        let engine = Self::new(copy(&inner)?, inner.env.copy(py)?, inner.calls_out, owner);
+        let engine = Self::new(copy(&mut inner)?, inner.env.copy(py)?, inner.calls_out, owner);
         engine.inner.lock().memory.inherit(&inner.memory);
         drop(scope);
         drop(inner);
@@ -409,8 +409,10 @@ impl Stop {
 
 impl Inner {
     /// Returns a copy of the world, with another seed if one is given.
-    pub fn fork(&self, seed: Option<u64>) -> PyResult<World<Actor>> {
-        let mut world = guarded(Some(self.world.seed()), || self.world.clone())?;
+    pub fn fork(&mut self, seed: Option<u64>, has_trace: bool) -> PyResult<World<Actor>> {
+        let own = &mut self.world;
+        let mut world =
+            guarded(Some(own.seed()), || if has_trace { own.clone() } else { own.clone_without_trace() })?;
         if let Some(fault) = fault::take() {
             return Err(fault.error);
         }

@@ -965,9 +965,9 @@ impl PyWorld {
         self.0.derive(py, |inner| snapshot::restored(py, inner, initiator, number)).map(Self)
     }
 
-    #[pyo3(signature = (seed = None))]
-    fn fork(&self, py: Python<'_>, seed: Option<u64>) -> PyResult<Self> {
-        self.0.derive(py, |inner| inner.fork(seed)).map(Self)
+    #[pyo3(signature = (seed = None, trace = true))]
+    fn fork(&self, py: Python<'_>, seed: Option<u64>, trace: bool) -> PyResult<Self> {
+        self.0.derive(py, |inner| inner.fork(seed, trace)).map(Self)
     }
 
     #[pyo3(signature = (notes = None, spool = None))]
