@@ -98,7 +98,7 @@ pub fn attributes<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py,
 }
 
 /// Returns a memo for `copy.deepcopy`, with copies of an object's attributes that are dicts or lists of immutable
-/// values. A shallow copy of such a table is equal to a deep one, and about a hundred times as fast.
+/// values. A shallow copy of such a table is equal to a deep one, and far faster.
 pub fn flat_copies<'py>(object: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyDict>> {
     let is_immutable = |value: &Bound<'_, PyAny>| {
         is_simple(value)
