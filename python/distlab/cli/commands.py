@@ -9,7 +9,6 @@ import signal
 import sys
 import traceback
 from collections.abc import Sequence
-from importlib import import_module
 
 import distlab
 
@@ -19,17 +18,17 @@ from .status import Interrupted, Status, interrupt_on_signals
 from .terminal import show, show_error
 
 COMMANDS = {
-    "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol, or any server"),
-    "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
-    "run": ("distlab.cli.run", "run any command in virtual time with many seeds, to find a flaky test"),
-    "serve": ("distlab.cli.serve", "print the path of the latest test's report, which needs no server"),
-    "assignment": ("distlab.cli.assignment", "write the task, skeleton and tests of an assignment"),
-    "grade": ("distlab.cli.grade", "grade submissions of an assignment"),
-    "sheets": ("distlab.cli.sheets", "write a sheet of generated exercises for each student, and a key"),
-    "notebooks": ("distlab.notebooks.copying", "copy the notebooks and the manual into a folder"),
-    "demo": ("distlab.cli.demo", "run a Raft cluster under faults, and write plots (the default)"),
+    "test": "test a program that speaks Maelstrom's protocol, or any server",
+    "check": "check a recorded history against a consistency model",
+    "run": "run any command in virtual time with many seeds, to find a flaky test",
+    "serve": "print the path of the latest test's report, which needs no server",
+    "assignment": "write the task, skeleton and tests of an assignment",
+    "grade": "grade submissions of an assignment",
+    "sheets": "write a sheet of generated exercises for each student, and a key",
+    "notebooks": "copy the notebooks and the manual into a folder",
+    "demo": "run a Raft cluster under faults, and write plots (the default)",
 }
-"""The module and the summary of each subcommand. The module's ``main(arguments)`` returns the exit status."""
+"""The summary of each subcommand."""
 
 
 def script() -> int:
@@ -73,12 +72,12 @@ def _with_command(arguments: Sequence[str]) -> Sequence[str]:
 
 def _dispatch(name: str, arguments: Sequence[str]) -> int:
     if name in COMMANDS:
-        return int(import_module(COMMANDS[name][0]).main(arguments))
+        return _run(name, arguments)
     if name == "help" and arguments:
         return _dispatch(arguments[0], ["--help"])
     if name in ("-h", "--help", "help"):
         show("usage: distlab [--version] COMMAND [ARGUMENT ...]\n\ncommands:")
-        for command, (_, summary) in COMMANDS.items():
+        for command, summary in COMMANDS.items():
             show(f"  {command:<12}{summary}")
         show("\nFor the flags of a command, run: distlab COMMAND --help")
     elif name in ("-V", "--version"):
@@ -86,3 +85,27 @@ def _dispatch(name: str, arguments: Sequence[str]) -> int:
     else:
         raise ParameterError("command", name, f"one of {', '.join(COMMANDS)}")
     return 0
+
+
+def _run(name: str, arguments: Sequence[str]) -> int:
+    """Import one of ``COMMANDS``, run it, and return its exit status."""
+    match name:
+        case "test":
+            from .testing.command import main
+        case "check":
+            from .check import main
+        case "run":
+            from .run import main
+        case "serve":
+            from .serve import main
+        case "assignment":
+            from .assignment import main
+        case "grade":
+            from .grade import main
+        case "sheets":
+            from .sheets import main
+        case "notebooks":
+            from ..notebooks.copying import main
+        case "demo":
+            from .demo import main
+    return main(arguments)
