@@ -44,6 +44,13 @@ def sleep(seconds: float) -> None:
         raise KeyboardInterrupt from None
 
 
+def _interrupt(number: int, frame: FrameType | None) -> None:
+    """Raise KeyboardInterrupt. Between the steps of tasks, where it would drop the next step, cancel them."""
+    modules = (caller.f_globals.get("__name__", "") for caller, _ in traceback.walk_stack(frame))
+    if not (all(module.startswith(("asyncio.", "pyodide.webloop")) for module in modules) and cancel_new_tasks()):
+        raise KeyboardInterrupt
+
+
 def _overflow(number: int, frame: FrameType | None) -> None:
     """Raise if the stack is full. SIGUSR1 says only that it is large, which must then be due to recursion."""
     if number == signal.SIGUSR2 or sum(1 for _ in traceback.walk_stack(frame)) > RECURSION_FRAMES:
@@ -51,5 +58,6 @@ def _overflow(number: int, frame: FrameType | None) -> None:
 
 
 time.sleep = sleep
+signal.signal(signal.SIGINT, _interrupt)
 signal.signal(signal.SIGUSR1, _overflow)
 signal.signal(signal.SIGUSR2, _overflow)

@@ -93,6 +93,20 @@ def test_the_stop_button_ends_a_cell_and_keeps_the_variables(tab, directives):
         assert tab.page.locator(ALERT).count() == 0
 
 
+INTERRUPTED_LOOP = """
+import asyncio, signal
+asyncio.get_running_loop().call_later(0.1, signal.raise_signal, signal.SIGINT)
+while True: await asyncio.sleep(0)
+"""
+
+
+def test_an_interrupt_that_lands_in_the_event_loop_ends_the_cell(tab, host):
+    tab.open(host, "README.ipynb").run("kept = 42")
+    tab.run(INTERRUPTED_LOOP, wait=False)
+    tab.wait_for_output("CancelledError")
+    assert text_of(tab.run("kept")) == "42"
+
+
 FLOODS = {
     "lines": "print('still running', count)",
     "stderr": "print('still running', count, file=sys.stderr)",
