@@ -104,7 +104,8 @@ def of_breakdown(system):
                 system[part].settings.proxy and system.metrics["lost"]
             ):
                 network = times.get("network", 0)
-                yield "a pool's network time is at most four messages", network, min(network, 4 * MAX_DELAY)
+                most = (6 if system[part].settings.proxy else 4) * MAX_DELAY  # a proxy opens a connection first
+                yield "a pool's network time is at most that of its messages", network, min(network, most)
 
 
 @pytest.mark.parametrize(
