@@ -16,11 +16,14 @@ from types import ModuleType
 from typing import Any, Self
 
 
-def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]:
+def lazy(package: str, library: str | None = None) -> tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]:
     """Return ``__getattr__``, ``__dir__`` and ``__all__`` for a package whose stub lists the module of each name.
 
     Python then uses the same list of names as type checkers and editors. The package's submodules are found as well.
     For the top-level package, ``dir`` lists only the common names, so that completion offers a short list.
+
+    After a run was stopped for memory, a function is not imported unless the ``library`` that all of them use has room.
+    Its modules would take the memory that was left for a save.
 
     Examples
     --------
@@ -39,6 +42,10 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
 
     def find(name: str) -> Any:
         module_name, original = origins.get(name, ("", name))
+        if library and module_name and name.islower():
+            from ._extras import require_library
+
+            require_library(library)
         found = _member(import_module(f".{module_name}", package) if module_name else module, original)
         if found is None:
             # Without obj=, Python adds no suggestion of its own.

@@ -63,4 +63,4 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 from .._support import _lazy
 
 # Lazy, so that a plot imports only its own modules.
-__getattr__, __dir__, __all__ = _lazy.lazy(__name__)
+__getattr__, __dir__, __all__ = _lazy.lazy(__name__, library="matplotlib")

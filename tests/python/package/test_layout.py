@@ -15,6 +15,7 @@ PACKAGE = Path(dl.__file__).parent
 LOADERS = {
     "_stored_names.install()",
     "__getattr__, __dir__, __all__ = _lazy.lazy(__name__)",
+    "__getattr__, __dir__, __all__ = _lazy.lazy(__name__, library='matplotlib')",
 }
 
 

@@ -117,6 +117,13 @@ def test_a_stopped_run_is_saved_and_summarized_after_every_reader_has_worked_or_
     assert found["summary"] == pytest.approx(dl.Load(loaded, 0).summary(), rel=1e-12, nan_ok=True)
 
 
+def test_after_a_stop_a_plot_refuses_before_its_modules_take_memory():
+    code = "leave(30); refused(site.run); refused(lambda: dl.plot.sequence(site))\n"
+    code += "import sys; print('distlab.plot.sequences' in sys.modules, dl.plot.TooManyStates.__name__)"
+    *_, refusal, last = output(code).splitlines()
+    assert "using matplotlib needs" in refusal and last == "False TooManyStates"
+
+
 FITTING = """
 import sys
 from support.growing_runs import GROWING
