@@ -129,6 +129,6 @@ window.Worker = class extends Worker {
   }
 };
 
-// On a host that isolates its pages, JupyterLite's library fails if a kernel answers before the page begins to wait.
-const { waitAsync } = Atomics;
-if (waitAsync) Atomics.waitAsync = (...parts) => ({ async: true, value: Promise.resolve(waitAsync(...parts).value) });
+// On a host that isolates its pages, JupyterLite would talk to its kernels through shared memory. Its library can read
+// a reply there before that is complete, which ends Python. So all hosts use messages and the service worker.
+Object.defineProperty(window, "crossOriginIsolated", { value: false });

@@ -21,6 +21,7 @@ pytestmark = pytest.mark.slow
 ALERT = "#distlab-notices [role=alert]"
 FILES = "jupyterapp.serviceManager.contents"
 KERNELS = "[...jupyterapp.serviceManager.sessions.running()].map((session) => session.path).sort()"
+ISOLATION = "add_header Cross-Origin-Opener-Policy same-origin; add_header Cross-Origin-Embedder-Policy require-corp;"
 IS_IDLE = f"{NOTEBOOK}.sessionContext.kernelDisplayStatus === 'idle'"
 
 
@@ -71,8 +72,7 @@ dl.Cluster.of([Stuck()]).run()
 
 @pytest.mark.parametrize("directives", ["", "isolated"])
 def test_the_stop_button_ends_a_cell_and_keeps_the_variables(tab, directives):
-    headers = "add_header Cross-Origin-Opener-Policy same-origin; add_header Cross-Origin-Embedder-Policy require-corp;"
-    with hosted(directives=directives and headers) as host:
+    with hosted(directives=directives and ISOLATION) as host:
         tab.open(host, "README.ipynb").run("import asyncio, time; kept = 42")
         for code in (
             "while True: pass",
@@ -91,6 +91,14 @@ def test_the_stop_button_ends_a_cell_and_keeps_the_variables(tab, directives):
         assert text_of(tab.run("time.sleep(0.5); kept")) == "42"
         assert "did not return within 0.2 s" in text_of(tab.run(STUCK.format(limit=0.2)))
         assert tab.page.locator(ALERT).count() == 0
+
+
+def test_a_host_that_isolates_its_pages_gives_whole_files(tab):
+    code = "import pathlib; len({pathlib.Path('00_tour.ipynb').read_text() for _ in range(40)})"
+    with hosted(directives=ISOLATION) as host:
+        assert text_of(tab.open(host, "README.ipynb").run(code)) == "1"
+        # With shared memory, the reads above fail only on a busy machine.
+        assert [worker.url for worker in tab.page.workers if "coincident" in worker.url] == []
 
 
 INTERRUPTED_LOOP = """
