@@ -45,7 +45,10 @@ def sleep(seconds: float) -> None:
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:
-    """Raise KeyboardInterrupt. Between the steps of tasks, where it would drop the next step, cancel them."""
+    """Raise KeyboardInterrupt, or cancel the execution's tasks if only the event loop is running.
+
+    An exception in the event loop would lose the callback that resumes a task, so the cell would never end.
+    """
     modules = (caller.f_globals.get("__name__", "") for caller, _ in traceback.walk_stack(frame))
     if not (all(module.startswith(("asyncio.", "pyodide.webloop")) for module in modules) and cancel_new_tasks()):
         raise KeyboardInterrupt
