@@ -59,11 +59,9 @@ def test_every_parameter_treats_a_large_number_as_the_native_build_does_or_refus
     assert sum(text != TOO_LONG and not text.startswith("refused") for text in found.values()) > len(CASES) / 3
 
 
-AREAS = sorted(
-    {path.parent.relative_to(ROOT).as_posix() for path in PYTHON_TESTS.glob("*/test_*.py")}
-    - {f"tests/python/{name}" for name in ("hosts", "kernel", "live", "processes", "servers")}
-    | {"tests/python/experiments"}
-)
+FOLDERS = {path.relative_to(PYTHON_TESTS).parts[0] for path in PYTHON_TESTS.glob("*/**/test_*.py")}
+# Of the extras, a browser has only the readers of logs.
+AREAS = [f"tests/python/{name}" for name in sorted(FOLDERS - {"extras"} | {"extras/logs"})]
 
 SELECTIONS = {area: [area] for area in AREAS} | {
     "manual": ["README.md", "docs"],
