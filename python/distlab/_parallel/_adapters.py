@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from .._support._platform import HAS_THREADS
 from .._support._process import cores
 from ..errors import ParameterError, ParameterTypeError
 from ._workers import WorkerDied
@@ -47,7 +48,10 @@ def submitted(executor: Any, function: Callable[..., Any], *arguments: Any) -> F
 
 
 def _in_thread(result: Callable[[], Any], cancel: Callable[[], object]) -> Future[Any]:
-    """Return a future of a blocking call, which a new thread makes. Cancelling the future calls ``cancel``."""
+    """Return a future of a blocking call, which a new thread makes. Cancelling the future calls ``cancel``.
+
+    A browser has no threads, so there the call is made at once.
+    """
     future: Future[Any] = Future()
 
     def wait() -> None:
@@ -67,7 +71,10 @@ def _in_thread(result: Callable[[], Any], cancel: Callable[[], object]) -> Futur
             cancel()
 
     future.add_done_callback(forward_cancellation)
-    threading.Thread(target=wait, daemon=True).start()
+    if HAS_THREADS:
+        threading.Thread(target=wait, daemon=True).start()
+    else:
+        wait()
     return future
 
 

@@ -9,6 +9,7 @@ import pytest
 
 import distlab as dl
 from support import sweeps
+from support.platforms import needs_threads
 from support.scripts import run_script
 
 
@@ -53,6 +54,7 @@ def test_a_sweep_returns_its_finished_rows_and_resumes(reason, tmp_path):
         assert not dl.sweep(sweeps.square, {"x": [2]}, seeds=50, executor=pool, keep=tmp_path / "runs").errors
 
 
+@needs_threads
 @pytest.mark.parametrize("cancels", [False, True])
 def test_a_run_that_outlasts_the_shutdown_of_its_pool_keeps_its_row(cancels):
     pool, finished, is_shut_down = ThreadPoolExecutor(2), [], threading.Event()
@@ -71,6 +73,7 @@ def test_a_run_that_outlasts_the_shutdown_of_its_pool_keeps_its_row(cancels):
     assert found["seed"][found["error"] == ""].tolist() == sorted(finished) and 0 in finished and found.errors
 
 
+@needs_threads
 def test_an_executor_that_never_worked_raises_its_own_error():
     (pool := ThreadPoolExecutor(1)).shutdown()
     with pytest.raises(RuntimeError, match="after shutdown"):

@@ -89,7 +89,7 @@ def test_an_executor_that_returns_no_future_is_refused(use):
         USES[use](SimpleNamespace(submit=lambda *_: None))
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="it is new in Python 3.14")
+@pytest.mark.skipif(not hasattr(futures, "InterpreterPoolExecutor"), reason="it needs Python 3.14, with threads")
 @pytest.mark.parametrize("use", USES)
 def test_a_pool_of_interpreters_is_refused(use):
     with futures.InterpreterPoolExecutor(1) as pool, pytest.raises(dl.ParameterError, match="InterpreterPoolExecutor"):
