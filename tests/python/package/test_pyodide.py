@@ -146,7 +146,7 @@ import distlab as dl
 class Pages(dl.Node):
     def on_call(self, cx, op, call):
         cx.reply(op, f"{op:010}" * 50_000)
-cluster = dl.Cluster.of([Pages()])
+cluster = dl.Cluster.of([Pages()], hardware="ideal")  # these replies would overload a real link
 load = cluster.workload(rate=1000)
 try:
     cluster.run_for("1h")
