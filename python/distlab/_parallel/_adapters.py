@@ -61,6 +61,8 @@ def _in_thread(result: Callable[[], Any], cancel: Callable[[], object]) -> Futur
             except CancelledError:
                 future.cancel()
             except BaseException as error:
+                if isinstance(error, KeyboardInterrupt) and not HAS_THREADS:
+                    raise  # otherwise the caller would go on to submit the remaining jobs
                 future.set_exception(error)
             else:
                 future.set_result(value)

@@ -83,6 +83,20 @@ USES = {
 }
 
 
+def test_without_threads_an_interrupt_starts_no_further_job(monkeypatch):
+    monkeypatch.setattr("distlab._parallel._adapters.HAS_THREADS", False)
+    started = []
+
+    def interrupted():
+        started.append(True)
+        raise KeyboardInterrupt
+
+    executor = SimpleNamespace(submit=lambda *_: SimpleNamespace(result=interrupted))
+    with pytest.raises(KeyboardInterrupt):
+        dl.Job("word_count").local({"a": "x", "b": "y"}, executor=executor)
+    assert len(started) == 1
+
+
 @pytest.mark.parametrize("use", USES)
 def test_an_executor_that_returns_no_future_is_refused(use):
     with pytest.raises(dl.ParameterTypeError, match="executor: the submit.. of SimpleNamespace has returned None"):
