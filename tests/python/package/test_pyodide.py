@@ -22,7 +22,7 @@ PYODIDE = ROOT / ".ci/pyodide"
 def pyodide(*arguments):
     """Run Python in Pyodide, and return its output."""
     require_site()
-    done = subprocess.run([PYODIDE, *arguments], capture_output=True, text=True, check=False)
+    done = subprocess.run([PYODIDE, *arguments], capture_output=True, text=True, timeout=3600, check=False)
     assert done.returncode == 0, done.stdout[-5000:] + done.stderr[-5000:]
     return done.stdout
 

@@ -12,7 +12,7 @@ import pytest
 
 import distlab as dl
 from distlab.cluster.faults.scenarios import Limit
-from support.platforms import WINDOWS
+from support.platforms import WINDOWS, needs_threads
 from support.tiers import scaled
 
 pytest_plugins = ["pytester"]
@@ -360,6 +360,7 @@ def test_one_node_with_hazards_of_links_is_not_told_to_raise_most_down():
     assert "name a hazard that can strike" in dl.swarm(make, 2, until="1s").vacuous
 
 
+@needs_threads
 def test_a_lost_executor_keeps_the_failures_so_far():
     class Lost(ThreadPoolExecutor):
         tasks = itertools.count()
