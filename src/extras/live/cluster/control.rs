@@ -1,9 +1,11 @@
 //! The control messages between the owner and a node.
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Label, LoadReport, Metrics, NodeId, Row, Time, Weather};
+use nix::time::ClockId;
 use serde::de::DeserializeOwned;
 
 use super::frame::{Header, Kind};
@@ -109,7 +111,7 @@ pub(super) enum Announcement {
 pub(super) struct Conditions {
     pub version: u64,
     /// The owner's time, once the node may start.
-    pub time: Option<Time>,
+    pub time: Option<Timestamp>,
     /// The names of all nodes, by id.
     pub names: Vec<String>,
     /// The nodes that are processes, ordered by id. The others run in the owner.
@@ -126,6 +128,30 @@ pub(super) struct Conditions {
     pub clock_offset: i64,
     pub full_trace: bool,
     pub count_kinds: bool,
+}
+
+/// A reading of the owner's clock.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Timestamp {
+    time: Time,
+    /// The machine's monotonic time just after it, if the receiver is on the same machine.
+    machine_time: Option<Time>,
+}
+
+impl Timestamp {
+    pub fn new(time: Time, is_local: bool) -> Self {
+        Self { time, machine_time: is_local.then(machine_time) }
+    }
+
+    /// Returns a lower bound of the owner's present time. On another machine, it lacks the message's delay.
+    pub fn now(self) -> Time {
+        self.time + self.machine_time.map_or(0, |then| machine_time().saturating_sub(then))
+    }
+}
+
+fn machine_time() -> Time {
+    let now = ClockId::CLOCK_MONOTONIC.now().expect("every Unix has this clock");
+    Duration::from(now).as_nanos() as Time
 }
 
 /// A node that is a process.

@@ -48,7 +48,7 @@ pub(super) struct Header {
     pub id: u64,
     /// The id in the trace of the input that this frame is or responds to.
     pub cause: u64,
-    /// The sender's estimate of the owner's time. It keeps a delivery after its send in the trace.
+    /// The sender's estimate of the owner's time. It keeps the receiver's clock past the send.
     pub time: Time,
     /// The version of the sender's conditions. The receiver waits for it, and so knows all names in the body.
     pub version: u64,

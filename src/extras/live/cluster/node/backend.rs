@@ -34,8 +34,6 @@ pub(super) struct Machine<P: Codec> {
     pub timers: Timers<P::Timer>,
     /// The node's messages to itself.
     pub loopback: VecDeque<P::Msg>,
-    /// The owner's time minus the node's, as told at the start. It is `None` until then.
-    pub epoch: Option<i64>,
     /// The reading of the node's clock at the owner's time 0.
     clock_start: Time,
     /// Whether a note was recorded since this was last reset.
@@ -65,7 +63,6 @@ impl<P: Codec> Machine<P> {
             writer,
             timers: Timers::new(),
             loopback: VecDeque::new(),
-            epoch: None,
             clock_start: boot.clock_start,
             has_noted: false,
             error: None,
@@ -192,7 +189,7 @@ impl<P: Codec> Backend<P> for Machine<P> {
     }
 
     fn monotonic(&self) -> Reading {
-        self.epoch.unwrap_or(0).saturating_add_unsigned(self.clock_start + self.network.now())
+        (self.clock_start + self.network.recorder.owner_time()).cast_signed()
     }
 
     fn durable(&self) -> bool {

@@ -29,12 +29,22 @@ pub(super) struct Node<P: Codec> {
     /// The time at which a slow node may handle its oldest input.
     input_due: Option<Time>,
     has_reported_connections: bool,
+    has_started: bool,
 }
 
 impl<P: Codec> Node<P> {
     pub fn new(state: P, disk: P::Disk, machine: Machine<P>, folder: &Path) -> Self {
         let probe = Probe::new(folder);
-        Self { state, disk, machine, probe, role: None, input_due: None, has_reported_connections: false }
+        Self {
+            state,
+            disk,
+            machine,
+            probe,
+            role: None,
+            input_due: None,
+            has_reported_connections: false,
+            has_started: false,
+        }
     }
 
     /// Runs until the node fails.
@@ -52,7 +62,7 @@ impl<P: Codec> Node<P> {
     }
 
     fn is_running(&self) -> bool {
-        self.machine.epoch.is_some() && !self.machine.network.conditions.is_paused
+        self.has_started && !self.machine.network.conditions.is_paused
     }
 
     fn next_due(&self) -> Time {
@@ -100,9 +110,11 @@ impl<P: Codec> Node<P> {
                     self.input_due = None;
                 }
                 self.machine.network.set_conditions(*conditions);
-                if let (Some(time), None) = (time, self.machine.epoch) {
-                    self.machine.epoch = Some(time.cast_signed() - self.machine.network.now().cast_signed());
-                    self.machine.network.recorder.observe(time);
+                if let Some(time) = time
+                    && !self.has_started
+                {
+                    self.has_started = true;
+                    self.machine.network.recorder.observe(time.now());
                     interpreter.enter(&mut || self.handle(Input::Start, interpreter))?;
                     self.probe.reset_cpu();
                 }
@@ -119,7 +131,7 @@ impl<P: Codec> Node<P> {
 
     fn respond(&mut self, query: Query, interpreter: &dyn Interpreter<P>) -> Result<(), Failure> {
         // A node that is paused while it boots has not run `on_start`, so it has nothing to show.
-        if query == Query::Activity || self.machine.epoch.is_none() {
+        if query == Query::Activity || !self.has_started {
             return Ok(());
         }
         let network = &mut self.machine.network;

@@ -158,7 +158,7 @@ impl Network {
 
     fn send_copy(&mut self, to: NodeId, id: u64, body: &[u8], delay: Time) {
         let node = if self.route(to) == OWNER { to } else { self.id };
-        let time = if self.recorder.is_full { self.recorder.owner_time() } else { 0 };
+        let time = self.recorder.owner_time();
         let mut frame = std::mem::take(&mut self.frame);
         Header { node, time, version: self.conditions.version, ..Header::new(Kind::Message, id) }
             .begin(&mut frame);

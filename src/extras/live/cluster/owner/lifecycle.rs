@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use super::Owner;
 use super::member::{Incarnation, Pause, Phase};
 use super::process::Change;
-use crate::cluster::control::{self, Boot, Cleanup, Command, Conditions, Failure, Peer, Query};
+use crate::cluster::control::{self, Boot, Cleanup, Command, Conditions, Failure, Peer, Query, Timestamp};
 use crate::codec::Codec;
 use crate::pacing::Error;
 
@@ -165,8 +165,10 @@ impl Owner {
         for &Peer { id, is_paused, .. } in &common.peers {
             let member = &self.members[&id];
             let extra_work = if world.node(id).spawned().has_workers() { member.input_delay } else { 0 };
+            let is_local = member.supervisor.placement.host_command.is_none();
             let conditions = Conditions {
-                time: (member.incarnation.phase == Phase::Running).then(|| self.now()),
+                time: (member.incarnation.phase == Phase::Running)
+                    .then(|| Timestamp::new(self.now(), is_local)),
                 cuts: cuts.iter().copied().filter(|it| it.0 == id || it.1 == id).collect(),
                 is_paused,
                 input_delay: member.input_delay - extra_work,
